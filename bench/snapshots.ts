@@ -95,10 +95,15 @@ try {
   const sites = await Array.fromAsync(COUNTS, (count) => prepare(cleanup, count));
   for (const at of upTo(ROUNDS)) for (const { round } of sites) await round(at);
   const [few, many] = sites as [(typeof sites)[number], (typeof sites)[number]];
-  const lines = [`| processor time of the replica | ${COUNTS.join(" snapshots | ")} snapshots | ratio |`, "|---|---|---|---|"];
+  const lines = [
+    `| processor time of the replica | ${COUNTS.join(" snapshots | ")} snapshots | ratio |`,
+    "|---|---|---|---|",
+  ];
   for (const [row, ms] of few.costs) {
     const ratio = many.costs.get(row)! / ms;
-    lines.push(`| ${row} | ${(ms / ROUNDS).toFixed(0)} ms | ${((ratio * ms) / ROUNDS).toFixed(0)} ms | ${ratio.toFixed(2)} |`);
+    lines.push(
+      `| ${row} | ${(ms / ROUNDS).toFixed(0)} ms | ${((ratio * ms) / ROUNDS).toFixed(0)} ms | ${ratio.toFixed(2)} |`,
+    );
     if (ratio > RATIO_MAX) process.exitCode = 1;
   }
   // The calls about the whole volume read all records, so only their memory is judged.

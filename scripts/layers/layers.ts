@@ -52,7 +52,10 @@ export const LAYERS: readonly (readonly string[])[] = [
 export const DOORS: readonly { readonly module: RegExp; readonly through: readonly string[] }[] = [
   { module: /^(@grpc\/|grpc-health-check$)|^#(gen|rpc)\//, through: ["api"] },
   // The service owns its rules. These files share functions that the client has released, or a workaround for Node.
-  { module: /^@safefile\/client/, through: ["config/text.ts", "api/capture", "api/verdict", "api/grpc/server.ts"] },
+  {
+    module: /^@safefile\/client/,
+    through: ["config/text.ts", "api/capture", "api/snapshots/list-snapshots.ts", "api/verdict", "api/grpc/server.ts"],
+  },
   { module: /^@opentelemetry\//, through: ["monitoring/telemetry"] },
   { module: /^ioredis$/, through: ["redis", "locks/leases", "index/redis"] },
   { module: /^redlock$/, through: ["locks/leases"] },

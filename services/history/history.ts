@@ -1,4 +1,3 @@
-import { type SnapshotCatalog } from "./catalog/catalog.js";
 import { OWN_WORK, Shares } from "../admission/shares.js";
 import { BackupVersionError, LimitExceededError, SnapshotEditedError, SnapshotNotFoundError } from "../errors/index.js";
 import { Emitter } from "../model/async/emitter.js";
@@ -14,6 +13,7 @@ import { membersOf } from "../storage/journal/members.js";
 import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
 import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
 import { isFull } from "../volume/reserve/reserve-use.js";
+import type { SnapshotCatalog } from "./catalog/catalog.js";
 import { BackgroundRetention } from "./compaction/background-retention.js";
 import { Maintenance } from "./compaction/maintenance.js";
 import { isQuicklyMerged, isTiny } from "./compaction/merges.js";

@@ -1,4 +1,3 @@
-import { namesListedIn } from "./state.js";
 import { isClosed } from "../history/coordination/members.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
@@ -10,7 +9,7 @@ import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
 import { holds, isOutOfReach } from "./reader.js";
 import { isPartBefore } from "./schedule-parts.js";
 import { sealed } from "./sealed.js";
-import { filesOf, isContentKey, type MirrorState, ownerOfKey, type StateName } from "./state.js";
+import { filesOf, isContentKey, type MirrorState, namesListedIn, ownerOfKey, type StateName } from "./state.js";
 
 const DAY_MS = 24 * 3_600_000;
 /** Matches the keys of packs, head tables and objects that Safefile uploads. Other files are never removed. */

@@ -1,7 +1,6 @@
 /** The first phase of `safefile-server repair`: it fetches files from the mirror before anything is declared lost. */
 
 import { copiesOfTable } from "../history/catalog/table-format.js";
-import { fileOfTable } from "./state.js";
 import { encodeManifest, type ListedPack, type Manifest } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
 import { isPackDamage } from "../history/packs/failures.js";
@@ -17,7 +16,7 @@ import { continueMirror } from "./lineage.js";
 import { MirroredSchedules } from "./mirrored-schedules.js";
 import { isUnusable, type MirrorReader } from "./reader.js";
 import { RepairFetcher } from "./repair-fetcher.js";
-import { fileOfPack, type MirrorFile, type MirrorState } from "./state.js";
+import { fileOfPack, fileOfTable, type MirrorFile, type MirrorState } from "./state.js";
 
 export interface RepairSteps {
   /** Prints `text`, then runs `act`. A dry run only prints. */

@@ -1,6 +1,6 @@
+import { detailsNameOf, LossFiles } from "../capture/engine/loss-files.js";
 import { ignoreDamagedCatalog } from "../history/catalog/flush.js";
 import { withoutLaterStates } from "../history/manifest/catalog-changes.js";
-import { detailsNameOf, LossFiles } from "../capture/engine/loss-files.js";
 import type { Current } from "../history/manifest/manifests.js";
 import { isIncarnationId } from "../model/operation.js";
 import { type Snapshot, unsettledAlarmsIn } from "../model/snapshot.js";

@@ -1,4 +1,3 @@
-import { fileOfTable, namesListedIn } from "./state.js";
 import type { ListedPack, Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import { isPackDamage } from "../history/packs/failures.js";
@@ -20,11 +19,13 @@ import { type Shipment, Shipments } from "./shipments.js";
 import {
   encodeState,
   fileOfPack,
+  fileOfTable,
   filesOf,
   type LooseObject,
   type MirrorFile,
   type MirrorState,
   nameState,
+  namesListedIn,
   ownerOfKey,
   stateDigestOf,
 } from "./state.js";

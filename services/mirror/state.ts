@@ -1,8 +1,9 @@
 /** A state is a manifest in the mirror, with all else that a rebuild needs to know. */
-import { copiesOfTable } from "../history/catalog/table-format.js";
-import { type CatalogTable } from "../history/catalog/state.js";
+
 import { hash } from "node:crypto";
 import { z } from "zod";
+import type { CatalogTable } from "../history/catalog/state.js";
+import { copiesOfTable } from "../history/catalog/table-format.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import { PACKS_DIRECTORY, type PackRef } from "../history/packs/pack.js";

@@ -1,7 +1,7 @@
-import { ignoreDamage } from "../storage/protocol/heads.js";
-import { type Manifests } from "../history/manifest/manifests.js";
+import type { Manifests } from "../history/manifest/manifests.js";
 import type { DirectoryRights } from "../model/attributes/acl.js";
 import { isNoWider } from "../model/attributes/directory-access.js";
+import { ignoreDamage } from "../storage/protocol/heads.js";
 import type { SeenParent } from "./seen-parents.js";
 
 /** What a revision of a directory has of its rights, and when that was recorded. */

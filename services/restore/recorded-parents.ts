@@ -38,12 +38,7 @@ export class RecordedParents {
   /** Undefined if there are none. */
   async at(path: FilePath): Promise<OwnAccess | undefined> {
     const seen = await this.seen.at(path);
-    return await lastAccessOf(
-      this.parts.archive.manifests,
-      path,
-      await ownAccessOf(this.parts.revisions, path),
-      seen,
-    );
+    return await lastAccessOf(this.parts.archive.manifests, path, await ownAccessOf(this.parts.revisions, path), seen);
   }
 
   /** As `at`, for the step of a plan. */

@@ -14,11 +14,9 @@ const own = (name: string) =>
 
 test("one caller crowds out no other", async (t) => {
   const guarded = await Guarded.prepare(Cleanup.of(t), own("a") + own("b"), { a: [], b: [], nobody: [] });
-  const [one, two] = await Promise.all(
-    [1, 2].map(() => guarded.start({ uploadsKeptMax: 4, streamsMax: 1_000, uploadIdleMs: 600_000 })),
-  );
-  const a = guarded.as(one!, "a");
-  const b = guarded.as(one!, "b");
+  const one = await guarded.start({ uploadsKeptMax: 4, streamsMax: 1_000, uploadIdleMs: 600_000 });
+  const a = guarded.as(one, "a");
+  const b = guarded.as(one, "b");
   for (const [name, caller] of Object.entries({ a, b }))
     await caller.call(FileOpsService.method.writeFile, { path: `${name}/tree/file`, data: Buffer.from(name) });
 
@@ -27,7 +25,7 @@ test("one caller crowds out no other", async (t) => {
     const header = { part: { case: "header", value: { operationCount: 1n } } } as const;
     let ended = 0;
     // Each would count as 500 paths. A call on the same connection is answered once they have arrived.
-    const nobody = guarded.as(one!, "nobody");
+    const nobody = guarded.as(one, "nobody");
     for (let at = 0; at < 570; at++)
       void nobody.raw.send(ask(changeTree, header), { end: false, deadlineMs: 600_000 }).then(() => ended++);
     await nobody.refusal(FileOpsService.method.statFile, { path: "a" });

@@ -3,7 +3,7 @@
  * 0.3.0 or later; without it, this version writes. The archive holds a volume, its mirror, and the replica's answers.
  * The replica is killed in the end, so that the next one has something to recover.
  */
-import { fillSnapshots } from "./snapshots.js";
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -19,6 +19,7 @@ import { CONTENTS, WITH_CONTENT_PACK } from "./contents.js";
 import { ON_ANOTHER_HOST } from "./elsewhere.js";
 import { fillExactTrees } from "./exact-trees.js";
 import { answersOf, fillRecords } from "./records.js";
+import { fillSnapshots } from "./snapshots.js";
 
 const [archive, release] = process.argv.slice(2) as [string?, (keyof typeof COMMITS)?];
 assert(archive, "name the archive");

@@ -1,4 +1,3 @@
-import { assertSnapshots } from "./snapshots.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -8,6 +7,7 @@ import { upTo } from "../history/kept.js";
 import { findingsOf } from "../mirror/rebuild/origin.js";
 import { CONTENTS, LOG, SHARED_LOG, WITH_CONTENT_PACK } from "./contents.js";
 import { type Answers, answersOf } from "./records.js";
+import { assertSnapshots } from "./snapshots.js";
 
 /** An archive in this folder. Its last replica was killed, so the next one has something to recover. */
 export interface Stored {

@@ -22,7 +22,10 @@ test("on a full volume, fuzzy reads do not push a consistent revision out before
     changes.push({ record: revision > 1 ? asFuzzy(record) : record });
   }
   const { manifest } = await core.history.manifests.current();
-  const expired = await expiredUnpacked(core.history.manifests, manifest, new Map([[path, changes]]), { tree: "", nowMs: Date.now() + 1_000 });
+  const expired = await expiredUnpacked(core.history.manifests, manifest, new Map([[path, changes]]), {
+    tree: "",
+    nowMs: Date.now() + 1_000,
+  });
   assert.deepEqual(
     [...expired.values()].map(({ last }) => last),
     [2],

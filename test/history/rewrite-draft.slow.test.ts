@@ -130,7 +130,11 @@ test("H15: a revision stays if a pack that has come during the rewrite borrows f
     await edits.append("a", "more");
     await pack(other);
   });
-  const wanted = { sources: manifest.packs, expired: lifetimesOf({ isCaptured: false }, at("a"), ranges), isErasure: true };
+  const wanted = {
+    sources: manifest.packs,
+    expired: lifetimesOf({ isCaptured: false }, at("a"), ranges),
+    isErasure: true,
+  };
   await assert.rejects(rewrite(dependencies, manifest, { ...wanted, throttle, nowMs: Date.now() }), OvertakenError);
   assert.deepEqual(await readOf(core, await contentOf(core, "a", 2)), edits.live.get("a"));
 });

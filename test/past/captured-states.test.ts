@@ -1,11 +1,10 @@
-import { amongTrees } from "../../services/model/captured-state.js";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULT_POLICY } from "../../services/history/manifest/policy.js";
 import { expiredWithMove } from "../../services/history/retention/move-links.js";
 import { lifetimesOf } from "../../services/history/retention/retention.js";
 import { BYTES_MAX, STATES_MAX, withState } from "../../services/history/snapshots/captured-states.js";
-import { type CapturedTree, capturedUntil } from "../../services/model/captured-state.js";
+import { amongTrees, type CapturedTree, capturedUntil } from "../../services/model/captured-state.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { PointCaptures } from "../../services/read/query/point-captures.js";
 
@@ -44,7 +43,8 @@ test("any number of captures takes bounded room, and the oldest still proves its
   assert.deepEqual(trees[0]?.states.at(-1), { ...states.at(-1), lastMs: START_MS + 3_000_000 });
   assert.equal(capturedUntil(trees, START_MS + 2_994_000)?.[0]?.states.length, STATES_MAX - 1);
 
-  for (let at = 0; at < 50; at++) trees = captured(trees, "t", 4_000 + at, { uncaptured: [`t/${at}${"x".repeat(2_000)}`] });
+  for (let at = 0; at < 50; at++)
+    trees = captured(trees, "t", 4_000 + at, { uncaptured: [`t/${at}${"x".repeat(2_000)}`] });
   assert.ok(JSON.stringify(trees[0]?.states).length <= BYTES_MAX);
   assert.ok(await lastOf(trees, "t/x", 0));
 });

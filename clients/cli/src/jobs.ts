@@ -3,7 +3,6 @@
  * presents all three as one list of jobs.
  */
 
-import { shownState } from "./progress.js";
 import { SafefileError } from "@safefile/client";
 import { watchCapture } from "./capture/capture.js";
 import { cancelCapture, showCapture } from "./capture/jobs.js";
@@ -11,6 +10,7 @@ import { captureDocument } from "./capture/shown.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
+import { shownState } from "./progress.js";
 import { finishLines } from "./restore/finish.js";
 import { cancelRestore, restoreDocument, showRestore, stateText } from "./restore/jobs.js";
 import { watchRestore } from "./restore/restore.js";

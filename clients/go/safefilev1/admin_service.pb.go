@@ -151,6 +151,72 @@ func (OutageKind) EnumDescriptor() ([]byte, []int) {
 	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{1}
 }
 
+// What a purge does now.
+type PurgeStage int32
+
+const (
+	// Never sent.
+	PurgeStage_PURGE_STAGE_UNSPECIFIED PurgeStage = 0
+	// It waits until the latest changes of all replicas are packed, or for other work on the history. That happens first,
+	// and again after the removal.
+	PurgeStage_PURGE_STAGE_WAITING PurgeStage = 1
+	// It collects the revisions of its path.
+	PurgeStage_PURGE_STAGE_SELECTING PurgeStage = 2
+	// It rewrites the packs that have them.
+	PurgeStage_PURGE_STAGE_REMOVING PurgeStage = 3
+	// It searches the records of all packs for copies.
+	PurgeStage_PURGE_STAGE_SEARCHING PurgeStage = 4
+	// It takes the names out of jobs, and makes its answer.
+	PurgeStage_PURGE_STAGE_FINISHING PurgeStage = 5
+)
+
+// Enum value maps for PurgeStage.
+var (
+	PurgeStage_name = map[int32]string{
+		0: "PURGE_STAGE_UNSPECIFIED",
+		1: "PURGE_STAGE_WAITING",
+		2: "PURGE_STAGE_SELECTING",
+		3: "PURGE_STAGE_REMOVING",
+		4: "PURGE_STAGE_SEARCHING",
+		5: "PURGE_STAGE_FINISHING",
+	}
+	PurgeStage_value = map[string]int32{
+		"PURGE_STAGE_UNSPECIFIED": 0,
+		"PURGE_STAGE_WAITING":     1,
+		"PURGE_STAGE_SELECTING":   2,
+		"PURGE_STAGE_REMOVING":    3,
+		"PURGE_STAGE_SEARCHING":   4,
+		"PURGE_STAGE_FINISHING":   5,
+	}
+)
+
+func (x PurgeStage) Enum() *PurgeStage {
+	p := new(PurgeStage)
+	*p = x
+	return p
+}
+
+func (x PurgeStage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PurgeStage) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_admin_service_proto_enumTypes[2].Descriptor()
+}
+
+func (PurgeStage) Type() protoreflect.EnumType {
+	return &file_safefile_v1_admin_service_proto_enumTypes[2]
+}
+
+func (x PurgeStage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PurgeStage.Descriptor instead.
+func (PurgeStage) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{2}
+}
+
 // How soon an event needs attention.
 type EventSeverity int32
 
@@ -192,11 +258,11 @@ func (x EventSeverity) String() string {
 }
 
 func (EventSeverity) Descriptor() protoreflect.EnumDescriptor {
-	return file_safefile_v1_admin_service_proto_enumTypes[2].Descriptor()
+	return file_safefile_v1_admin_service_proto_enumTypes[3].Descriptor()
 }
 
 func (EventSeverity) Type() protoreflect.EnumType {
-	return &file_safefile_v1_admin_service_proto_enumTypes[2]
+	return &file_safefile_v1_admin_service_proto_enumTypes[3]
 }
 
 func (x EventSeverity) Number() protoreflect.EnumNumber {
@@ -205,7 +271,61 @@ func (x EventSeverity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EventSeverity.Descriptor instead.
 func (EventSeverity) EnumDescriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{2}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{3}
+}
+
+// A kind of calls in the audit trail. An event that only counts calls of unknown RPCs is of every kind.
+type AuditCalls int32
+
+const (
+	// All calls.
+	AuditCalls_AUDIT_CALLS_UNSPECIFIED AuditCalls = 0
+	// The calls of RPCs that can return or copy the contents of files.
+	AuditCalls_AUDIT_CALLS_CONTENT_READS AuditCalls = 1
+	// All but the calls of RPCs that change nothing and return no content, such as listings and reports. Those that were
+	// refused for their credentials or rights stay.
+	AuditCalls_AUDIT_CALLS_WITHOUT_LOOKUPS AuditCalls = 2
+)
+
+// Enum value maps for AuditCalls.
+var (
+	AuditCalls_name = map[int32]string{
+		0: "AUDIT_CALLS_UNSPECIFIED",
+		1: "AUDIT_CALLS_CONTENT_READS",
+		2: "AUDIT_CALLS_WITHOUT_LOOKUPS",
+	}
+	AuditCalls_value = map[string]int32{
+		"AUDIT_CALLS_UNSPECIFIED":     0,
+		"AUDIT_CALLS_CONTENT_READS":   1,
+		"AUDIT_CALLS_WITHOUT_LOOKUPS": 2,
+	}
+)
+
+func (x AuditCalls) Enum() *AuditCalls {
+	p := new(AuditCalls)
+	*p = x
+	return p
+}
+
+func (x AuditCalls) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AuditCalls) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_admin_service_proto_enumTypes[4].Descriptor()
+}
+
+func (AuditCalls) Type() protoreflect.EnumType {
+	return &file_safefile_v1_admin_service_proto_enumTypes[4]
+}
+
+func (x AuditCalls) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AuditCalls.Descriptor instead.
+func (AuditCalls) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{4}
 }
 
 // Asks for the version.
@@ -350,8 +470,10 @@ type GetReportRequest struct {
 	IncludeSeries bool `protobuf:"varint,3,opt,name=include_series,json=includeSeries,proto3" json:"include_series,omitempty"`
 	// Returns only `snapshot_time` and `availability`, and so counts neither history nor locks.
 	AvailabilityOnly bool `protobuf:"varint,4,opt,name=availability_only,json=availabilityOnly,proto3" json:"availability_only,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Returns only `snapshot_time` and `purge_progress`, for the purge that has this `progress_id`.
+	PurgeProgressId string `protobuf:"bytes,10,opt,name=purge_progress_id,json=purgeProgressId,proto3" json:"purge_progress_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GetReportRequest) Reset() {
@@ -410,6 +532,13 @@ func (x *GetReportRequest) GetAvailabilityOnly() bool {
 		return x.AvailabilityOnly
 	}
 	return false
+}
+
+func (x *GetReportRequest) GetPurgeProgressId() string {
+	if x != nil {
+		return x.PurgeProgressId
+	}
+	return ""
 }
 
 // How long something took. All times are zero when `count` is. Percentiles are within 5 % of the measured value.
@@ -1629,8 +1758,10 @@ type GetReportResponse struct {
 	BusiestCallers []*CallerReport `protobuf:"bytes,18,rep,name=busiest_callers,json=busiestCallers,proto3" json:"busiest_callers,omitempty"`
 	// The callers with the most refusals, likewise.
 	RefusedCallers []*CallerReport `protobuf:"bytes,19,rep,name=refused_callers,json=refusedCallers,proto3" json:"refused_callers,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Only for `purge_progress_id`. Unset if the replica that answers runs no such purge.
+	PurgeProgress *PurgeProgress `protobuf:"bytes,30,opt,name=purge_progress,json=purgeProgress,proto3" json:"purge_progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetReportResponse) Reset() {
@@ -1796,6 +1927,77 @@ func (x *GetReportResponse) GetRefusedCallers() []*CallerReport {
 	return nil
 }
 
+func (x *GetReportResponse) GetPurgeProgress() *PurgeProgress {
+	if x != nil {
+		return x.PurgeProgress
+	}
+	return nil
+}
+
+// How far a purge has come.
+type PurgeProgress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The stage.
+	Stage PurgeStage `protobuf:"varint,1,opt,name=stage,proto3,enum=safefile.v1.PurgeStage" json:"stage,omitempty"`
+	// The revisions that this stage has dealt with.
+	RevisionsDone int64 `protobuf:"varint,2,opt,name=revisions_done,json=revisionsDone,proto3" json:"revisions_done,omitempty"`
+	// The revisions that it has to deal with. Zero if that is not known.
+	RevisionsTotal int64 `protobuf:"varint,3,opt,name=revisions_total,json=revisionsTotal,proto3" json:"revisions_total,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *PurgeProgress) Reset() {
+	*x = PurgeProgress{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeProgress) ProtoMessage() {}
+
+func (x *PurgeProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeProgress.ProtoReflect.Descriptor instead.
+func (*PurgeProgress) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *PurgeProgress) GetStage() PurgeStage {
+	if x != nil {
+		return x.Stage
+	}
+	return PurgeStage_PURGE_STAGE_UNSPECIFIED
+}
+
+func (x *PurgeProgress) GetRevisionsDone() int64 {
+	if x != nil {
+		return x.RevisionsDone
+	}
+	return 0
+}
+
+func (x *PurgeProgress) GetRevisionsTotal() int64 {
+	if x != nil {
+		return x.RevisionsTotal
+	}
+	return 0
+}
+
 // The events to watch.
 type WatchEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1816,7 +2018,7 @@ type WatchEventsRequest struct {
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +2030,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +2043,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchEventsRequest) GetVolume() string {
@@ -1887,7 +2089,7 @@ type ReplicaChange struct {
 
 func (x *ReplicaChange) Reset() {
 	*x = ReplicaChange{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1899,7 +2101,7 @@ func (x *ReplicaChange) String() string {
 func (*ReplicaChange) ProtoMessage() {}
 
 func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1912,7 +2114,7 @@ func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChange.ProtoReflect.Descriptor instead.
 func (*ReplicaChange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplicaChange) GetIncarnation() string {
@@ -1951,7 +2153,7 @@ type LimitNotice struct {
 
 func (x *LimitNotice) Reset() {
 	*x = LimitNotice{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1963,7 +2165,7 @@ func (x *LimitNotice) String() string {
 func (*LimitNotice) ProtoMessage() {}
 
 func (x *LimitNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1976,7 +2178,7 @@ func (x *LimitNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitNotice.ProtoReflect.Descriptor instead.
 func (*LimitNotice) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LimitNotice) GetLimit() string {
@@ -2009,7 +2211,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2021,7 +2223,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2034,7 +2236,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
 }
 
 // Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -2046,7 +2248,7 @@ type EventHeartbeat struct {
 
 func (x *EventHeartbeat) Reset() {
 	*x = EventHeartbeat{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2260,7 @@ func (x *EventHeartbeat) String() string {
 func (*EventHeartbeat) ProtoMessage() {}
 
 func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2273,7 @@ func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventHeartbeat.ProtoReflect.Descriptor instead.
 func (*EventHeartbeat) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
 }
 
 // One event.
@@ -2103,7 +2305,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2317,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2330,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchEventsResponse) GetResumeToken() string {
@@ -2290,8 +2492,8 @@ type ListAuditEventsRequest struct {
 	// Lists only events of this path and the paths below it, and calls that read it as part of a tree, of a long list
 	// or of a deploy. See `AuditEvent.possible_read`. Empty means all.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// Lists only events of this caller. A name without its kind, as "ron" for "token:ron", matches each kind. Empty means
-	// all.
+	// Lists only events of this caller. A name without its kind, as "ron" for "token:ron", matches each kind, and
+	// "anonymous" also matches callers without a name. Empty means all.
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
 	// Lists only calls of this RPC, for example "FileOpsService/WriteFile" or "WriteFile". Empty means all.
 	// INVALID_ARGUMENT for an RPC that the server does not know.
@@ -2304,14 +2506,16 @@ type ListAuditEventsRequest struct {
 	// INVALID_ARGUMENT.
 	PageSize int32 `protobuf:"varint,7,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
-	PageToken     string `protobuf:"bytes,8,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,8,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Lists only calls of this kind. Unset means all.
+	Calls         AuditCalls `protobuf:"varint,9,opt,name=calls,proto3,enum=safefile.v1.AuditCalls" json:"calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2527,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2540,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListAuditEventsRequest) GetVolume() string {
@@ -2393,6 +2597,13 @@ func (x *ListAuditEventsRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListAuditEventsRequest) GetCalls() AuditCalls {
+	if x != nil {
+		return x.Calls
+	}
+	return AuditCalls_AUDIT_CALLS_UNSPECIFIED
 }
 
 // A call that was carried out or refused.
@@ -2455,7 +2666,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2678,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2691,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AuditEvent) GetEventId() string {
@@ -2663,7 +2874,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2886,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2899,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -2740,7 +2951,7 @@ type VerifyAuditRequest struct {
 
 func (x *VerifyAuditRequest) Reset() {
 	*x = VerifyAuditRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2963,7 @@ func (x *VerifyAuditRequest) String() string {
 func (*VerifyAuditRequest) ProtoMessage() {}
 
 func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2976,7 @@ func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
 func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{24}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VerifyAuditRequest) GetVolume() string {
@@ -2805,7 +3016,7 @@ type VerifyAuditResponse struct {
 
 func (x *VerifyAuditResponse) Reset() {
 	*x = VerifyAuditResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2817,7 +3028,7 @@ func (x *VerifyAuditResponse) String() string {
 func (*VerifyAuditResponse) ProtoMessage() {}
 
 func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +3041,7 @@ func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
 func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{25}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VerifyAuditResponse) GetProblems() []string {
@@ -2901,7 +3112,7 @@ type DrainReplicaRequest struct {
 
 func (x *DrainReplicaRequest) Reset() {
 	*x = DrainReplicaRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2913,7 +3124,7 @@ func (x *DrainReplicaRequest) String() string {
 func (*DrainReplicaRequest) ProtoMessage() {}
 
 func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2926,7 +3137,7 @@ func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaRequest.ProtoReflect.Descriptor instead.
 func (*DrainReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{26}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DrainReplicaRequest) GetIncarnation() string {
@@ -2974,7 +3185,7 @@ type DrainReplicaResponse struct {
 
 func (x *DrainReplicaResponse) Reset() {
 	*x = DrainReplicaResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[27]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2986,7 +3197,7 @@ func (x *DrainReplicaResponse) String() string {
 func (*DrainReplicaResponse) ProtoMessage() {}
 
 func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[27]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2999,7 +3210,7 @@ func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaResponse.ProtoReflect.Descriptor instead.
 func (*DrainReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{27}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DrainReplicaResponse) GetIncarnation() string {
@@ -3044,12 +3255,14 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"has_mirror\x18\x04 \x01(\bR\thasMirror\x12\x1f\n" +
 	"\vstore_inode\x18\x05 \x01(\x04R\n" +
 	"storeInode\x12F\n" +
-	"\x11store_create_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x0fstoreCreateTime\"\xb1\x01\n" +
+	"\x11store_create_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x0fstoreCreateTime\"\xdd\x01\n" +
 	"\x10GetReportRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x121\n" +
 	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12%\n" +
 	"\x0einclude_series\x18\x03 \x01(\bR\rincludeSeries\x12+\n" +
-	"\x11availability_only\x18\x04 \x01(\bR\x10availabilityOnly\"\x9c\x01\n" +
+	"\x11availability_only\x18\x04 \x01(\bR\x10availabilityOnly\x12*\n" +
+	"\x11purge_progress_id\x18\n" +
+	" \x01(\tR\x0fpurgeProgressId\"\x9c\x01\n" +
 	"\x0fDurationSummary\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x17\n" +
 	"\amean_ms\x18\x02 \x01(\x01R\x06meanMs\x12\x15\n" +
@@ -3170,7 +3383,7 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\areasons\x18\x05 \x03(\v2&.safefile.v1.CallerReport.ReasonsEntryR\areasons\x1a:\n" +
 	"\fReasonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xc2\b\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x85\t\n" +
 	"\x11GetReportResponse\x12?\n" +
 	"\rsnapshot_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\x121\n" +
 	"\x06volume\x18\x02 \x01(\v2\x19.safefile.v1.VolumeReportR\x06volume\x126\n" +
@@ -3192,10 +3405,15 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\bwarnings\x18\x10 \x03(\tR\bwarnings\x12=\n" +
 	"\favailability\x18\x11 \x01(\v2\x19.safefile.v1.AvailabilityR\favailability\x12B\n" +
 	"\x0fbusiest_callers\x18\x12 \x03(\v2\x19.safefile.v1.CallerReportR\x0ebusiestCallers\x12B\n" +
-	"\x0frefused_callers\x18\x13 \x03(\v2\x19.safefile.v1.CallerReportR\x0erefusedCallers\x1a<\n" +
+	"\x0frefused_callers\x18\x13 \x03(\v2\x19.safefile.v1.CallerReportR\x0erefusedCallers\x12A\n" +
+	"\x0epurge_progress\x18\x1e \x01(\v2\x1a.safefile.v1.PurgeProgressR\rpurgeProgress\x1a<\n" +
 	"\x0eIncidentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb3\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8e\x01\n" +
+	"\rPurgeProgress\x12-\n" +
+	"\x05stage\x18\x01 \x01(\x0e2\x17.safefile.v1.PurgeStageR\x05stage\x12%\n" +
+	"\x0erevisions_done\x18\x02 \x01(\x03R\rrevisionsDone\x12'\n" +
+	"\x0frevisions_total\x18\x03 \x01(\x03R\x0erevisionsTotal\"\xb3\x01\n" +
 	"\x12WatchEventsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12=\n" +
 	"\fseverity_min\x18\x02 \x01(\x0e2\x1a.safefile.v1.EventSeverityR\vseverityMin\x12!\n" +
@@ -3227,7 +3445,7 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\theartbeat\x18\n" +
 	" \x01(\v2\x1b.safefile.v1.EventHeartbeatH\x00R\theartbeat\x12#\n" +
 	"\faudit_anchor\x18\v \x01(\tH\x00R\vauditAnchorB\a\n" +
-	"\x05event\"\xa6\x02\n" +
+	"\x05event\"\xd5\x02\n" +
 	"\x16ListAuditEventsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -3238,7 +3456,8 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1b\n" +
 	"\tpage_size\x18\a \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\b \x01(\tR\tpageToken\"\xb8\x05\n" +
+	"page_token\x18\b \x01(\tR\tpageToken\x12-\n" +
+	"\x05calls\x18\t \x01(\x0e2\x17.safefile.v1.AuditCallsR\x05calls\"\xb8\x05\n" +
 	"\n" +
 	"AuditEvent\x12\x19\n" +
 	"\bevent_id\x18\x01 \x01(\tR\aeventId\x129\n" +
@@ -3315,12 +3534,25 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x17OUTAGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18OUTAGE_KIND_REPLICA_DEAD\x10\x01\x12\x1e\n" +
 	"\x1aOUTAGE_KIND_REPLICA_SILENT\x10\x02\x12!\n" +
-	"\x1dOUTAGE_KIND_REDIS_UNREACHABLE\x10\x03*~\n" +
+	"\x1dOUTAGE_KIND_REDIS_UNREACHABLE\x10\x03*\xad\x01\n" +
+	"\n" +
+	"PurgeStage\x12\x1b\n" +
+	"\x17PURGE_STAGE_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13PURGE_STAGE_WAITING\x10\x01\x12\x19\n" +
+	"\x15PURGE_STAGE_SELECTING\x10\x02\x12\x18\n" +
+	"\x14PURGE_STAGE_REMOVING\x10\x03\x12\x19\n" +
+	"\x15PURGE_STAGE_SEARCHING\x10\x04\x12\x19\n" +
+	"\x15PURGE_STAGE_FINISHING\x10\x05*~\n" +
 	"\rEventSeverity\x12\x1e\n" +
 	"\x1aEVENT_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13EVENT_SEVERITY_INFO\x10\x01\x12\x1a\n" +
 	"\x16EVENT_SEVERITY_WARNING\x10\x02\x12\x18\n" +
-	"\x14EVENT_SEVERITY_ERROR\x10\x032\x82\x04\n" +
+	"\x14EVENT_SEVERITY_ERROR\x10\x03*i\n" +
+	"\n" +
+	"AuditCalls\x12\x1b\n" +
+	"\x17AUDIT_CALLS_UNSPECIFIED\x10\x00\x12\x1d\n" +
+	"\x19AUDIT_CALLS_CONTENT_READS\x10\x01\x12\x1f\n" +
+	"\x1bAUDIT_CALLS_WITHOUT_LOOKUPS\x10\x022\x82\x04\n" +
 	"\fAdminService\x12J\n" +
 	"\tGetReport\x12\x1d.safefile.v1.GetReportRequest\x1a\x1e.safefile.v1.GetReportResponse\x12R\n" +
 	"\vWatchEvents\x12\x1f.safefile.v1.WatchEventsRequest\x1a .safefile.v1.WatchEventsResponse0\x01\x12\\\n" +
@@ -3343,125 +3575,131 @@ func file_safefile_v1_admin_service_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_admin_service_proto_rawDescData
 }
 
-var file_safefile_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_safefile_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(ReplicaState)(0),               // 0: safefile.v1.ReplicaState
 	(OutageKind)(0),                 // 1: safefile.v1.OutageKind
-	(EventSeverity)(0),              // 2: safefile.v1.EventSeverity
-	(*GetVersionRequest)(nil),       // 3: safefile.v1.GetVersionRequest
-	(*GetVersionResponse)(nil),      // 4: safefile.v1.GetVersionResponse
-	(*GetReportRequest)(nil),        // 5: safefile.v1.GetReportRequest
-	(*DurationSummary)(nil),         // 6: safefile.v1.DurationSummary
-	(*ResultSummary)(nil),           // 7: safefile.v1.ResultSummary
-	(*Activity)(nil),                // 8: safefile.v1.Activity
-	(*ActivityStep)(nil),            // 9: safefile.v1.ActivityStep
-	(*ReplicaReport)(nil),           // 10: safefile.v1.ReplicaReport
-	(*TaskReport)(nil),              // 11: safefile.v1.TaskReport
-	(*RedisReport)(nil),             // 12: safefile.v1.RedisReport
-	(*VolumeReport)(nil),            // 13: safefile.v1.VolumeReport
-	(*Outage)(nil),                  // 14: safefile.v1.Outage
-	(*Availability)(nil),            // 15: safefile.v1.Availability
-	(*CallerReport)(nil),            // 16: safefile.v1.CallerReport
-	(*GetReportResponse)(nil),       // 17: safefile.v1.GetReportResponse
-	(*WatchEventsRequest)(nil),      // 18: safefile.v1.WatchEventsRequest
-	(*ReplicaChange)(nil),           // 19: safefile.v1.ReplicaChange
-	(*LimitNotice)(nil),             // 20: safefile.v1.LimitNotice
-	(*EventGap)(nil),                // 21: safefile.v1.EventGap
-	(*EventHeartbeat)(nil),          // 22: safefile.v1.EventHeartbeat
-	(*WatchEventsResponse)(nil),     // 23: safefile.v1.WatchEventsResponse
-	(*ListAuditEventsRequest)(nil),  // 24: safefile.v1.ListAuditEventsRequest
-	(*AuditEvent)(nil),              // 25: safefile.v1.AuditEvent
-	(*ListAuditEventsResponse)(nil), // 26: safefile.v1.ListAuditEventsResponse
-	(*VerifyAuditRequest)(nil),      // 27: safefile.v1.VerifyAuditRequest
-	(*VerifyAuditResponse)(nil),     // 28: safefile.v1.VerifyAuditResponse
-	(*DrainReplicaRequest)(nil),     // 29: safefile.v1.DrainReplicaRequest
-	(*DrainReplicaResponse)(nil),    // 30: safefile.v1.DrainReplicaResponse
-	nil,                             // 31: safefile.v1.ResultSummary.ReasonsEntry
-	nil,                             // 32: safefile.v1.CallerReport.ReasonsEntry
-	nil,                             // 33: safefile.v1.GetReportResponse.IncidentsEntry
-	(*timestamppb.Timestamp)(nil),   // 34: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 35: google.protobuf.Duration
-	(*Incident)(nil),                // 36: safefile.v1.Incident
-	(ErrorReason)(0),                // 37: safefile.v1.ErrorReason
-	(Outcome)(0),                    // 38: safefile.v1.Outcome
+	(PurgeStage)(0),                 // 2: safefile.v1.PurgeStage
+	(EventSeverity)(0),              // 3: safefile.v1.EventSeverity
+	(AuditCalls)(0),                 // 4: safefile.v1.AuditCalls
+	(*GetVersionRequest)(nil),       // 5: safefile.v1.GetVersionRequest
+	(*GetVersionResponse)(nil),      // 6: safefile.v1.GetVersionResponse
+	(*GetReportRequest)(nil),        // 7: safefile.v1.GetReportRequest
+	(*DurationSummary)(nil),         // 8: safefile.v1.DurationSummary
+	(*ResultSummary)(nil),           // 9: safefile.v1.ResultSummary
+	(*Activity)(nil),                // 10: safefile.v1.Activity
+	(*ActivityStep)(nil),            // 11: safefile.v1.ActivityStep
+	(*ReplicaReport)(nil),           // 12: safefile.v1.ReplicaReport
+	(*TaskReport)(nil),              // 13: safefile.v1.TaskReport
+	(*RedisReport)(nil),             // 14: safefile.v1.RedisReport
+	(*VolumeReport)(nil),            // 15: safefile.v1.VolumeReport
+	(*Outage)(nil),                  // 16: safefile.v1.Outage
+	(*Availability)(nil),            // 17: safefile.v1.Availability
+	(*CallerReport)(nil),            // 18: safefile.v1.CallerReport
+	(*GetReportResponse)(nil),       // 19: safefile.v1.GetReportResponse
+	(*PurgeProgress)(nil),           // 20: safefile.v1.PurgeProgress
+	(*WatchEventsRequest)(nil),      // 21: safefile.v1.WatchEventsRequest
+	(*ReplicaChange)(nil),           // 22: safefile.v1.ReplicaChange
+	(*LimitNotice)(nil),             // 23: safefile.v1.LimitNotice
+	(*EventGap)(nil),                // 24: safefile.v1.EventGap
+	(*EventHeartbeat)(nil),          // 25: safefile.v1.EventHeartbeat
+	(*WatchEventsResponse)(nil),     // 26: safefile.v1.WatchEventsResponse
+	(*ListAuditEventsRequest)(nil),  // 27: safefile.v1.ListAuditEventsRequest
+	(*AuditEvent)(nil),              // 28: safefile.v1.AuditEvent
+	(*ListAuditEventsResponse)(nil), // 29: safefile.v1.ListAuditEventsResponse
+	(*VerifyAuditRequest)(nil),      // 30: safefile.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil),     // 31: safefile.v1.VerifyAuditResponse
+	(*DrainReplicaRequest)(nil),     // 32: safefile.v1.DrainReplicaRequest
+	(*DrainReplicaResponse)(nil),    // 33: safefile.v1.DrainReplicaResponse
+	nil,                             // 34: safefile.v1.ResultSummary.ReasonsEntry
+	nil,                             // 35: safefile.v1.CallerReport.ReasonsEntry
+	nil,                             // 36: safefile.v1.GetReportResponse.IncidentsEntry
+	(*timestamppb.Timestamp)(nil),   // 37: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 38: google.protobuf.Duration
+	(*Incident)(nil),                // 39: safefile.v1.Incident
+	(ErrorReason)(0),                // 40: safefile.v1.ErrorReason
+	(Outcome)(0),                    // 41: safefile.v1.Outcome
 }
 var file_safefile_v1_admin_service_proto_depIdxs = []int32{
-	34, // 0: safefile.v1.GetVersionResponse.store_create_time:type_name -> google.protobuf.Timestamp
-	35, // 1: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
-	6,  // 2: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
-	31, // 3: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
-	7,  // 4: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
-	7,  // 5: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
-	6,  // 6: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
-	6,  // 7: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
-	34, // 8: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
-	8,  // 9: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
+	37, // 0: safefile.v1.GetVersionResponse.store_create_time:type_name -> google.protobuf.Timestamp
+	38, // 1: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
+	8,  // 2: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
+	34, // 3: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
+	9,  // 4: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
+	9,  // 5: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
+	8,  // 6: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
+	8,  // 7: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
+	37, // 8: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
+	10, // 9: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
 	0,  // 10: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
-	34, // 11: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
-	34, // 12: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
-	8,  // 13: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
-	11, // 14: safefile.v1.ReplicaReport.tasks:type_name -> safefile.v1.TaskReport
-	35, // 15: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
-	35, // 16: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
-	35, // 17: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
-	34, // 18: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
-	35, // 19: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
+	37, // 11: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
+	37, // 12: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
+	10, // 13: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
+	13, // 14: safefile.v1.ReplicaReport.tasks:type_name -> safefile.v1.TaskReport
+	38, // 15: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
+	38, // 16: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
+	38, // 17: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
+	37, // 18: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
+	38, // 19: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
 	1,  // 20: safefile.v1.Outage.kind:type_name -> safefile.v1.OutageKind
-	34, // 21: safefile.v1.Outage.last_seen_time:type_name -> google.protobuf.Timestamp
-	14, // 22: safefile.v1.Availability.outages:type_name -> safefile.v1.Outage
-	32, // 23: safefile.v1.CallerReport.reasons:type_name -> safefile.v1.CallerReport.ReasonsEntry
-	34, // 24: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
-	13, // 25: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
-	10, // 26: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
-	12, // 27: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
-	34, // 28: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
-	8,  // 29: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
-	7,  // 30: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
-	7,  // 31: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
-	35, // 32: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
-	9,  // 33: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
-	33, // 34: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
-	15, // 35: safefile.v1.GetReportResponse.availability:type_name -> safefile.v1.Availability
-	16, // 36: safefile.v1.GetReportResponse.busiest_callers:type_name -> safefile.v1.CallerReport
-	16, // 37: safefile.v1.GetReportResponse.refused_callers:type_name -> safefile.v1.CallerReport
-	2,  // 38: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
-	0,  // 39: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
-	0,  // 40: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
-	34, // 41: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
-	2,  // 42: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
-	36, // 43: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
-	19, // 44: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
-	20, // 45: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
-	25, // 46: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
-	21, // 47: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
-	22, // 48: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
-	34, // 49: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
-	34, // 50: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
-	34, // 51: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
-	37, // 52: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
-	38, // 53: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
-	25, // 54: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
-	34, // 55: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
-	34, // 56: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
-	35, // 57: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
-	5,  // 58: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
-	18, // 59: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
-	24, // 60: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
-	27, // 61: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
-	29, // 62: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
-	3,  // 63: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
-	17, // 64: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
-	23, // 65: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
-	26, // 66: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
-	28, // 67: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
-	30, // 68: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
-	4,  // 69: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
-	64, // [64:70] is the sub-list for method output_type
-	58, // [58:64] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	37, // 21: safefile.v1.Outage.last_seen_time:type_name -> google.protobuf.Timestamp
+	16, // 22: safefile.v1.Availability.outages:type_name -> safefile.v1.Outage
+	35, // 23: safefile.v1.CallerReport.reasons:type_name -> safefile.v1.CallerReport.ReasonsEntry
+	37, // 24: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
+	15, // 25: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
+	12, // 26: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
+	14, // 27: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
+	37, // 28: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
+	10, // 29: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
+	9,  // 30: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
+	9,  // 31: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
+	38, // 32: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
+	11, // 33: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
+	36, // 34: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
+	17, // 35: safefile.v1.GetReportResponse.availability:type_name -> safefile.v1.Availability
+	18, // 36: safefile.v1.GetReportResponse.busiest_callers:type_name -> safefile.v1.CallerReport
+	18, // 37: safefile.v1.GetReportResponse.refused_callers:type_name -> safefile.v1.CallerReport
+	20, // 38: safefile.v1.GetReportResponse.purge_progress:type_name -> safefile.v1.PurgeProgress
+	2,  // 39: safefile.v1.PurgeProgress.stage:type_name -> safefile.v1.PurgeStage
+	3,  // 40: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
+	0,  // 41: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
+	0,  // 42: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
+	37, // 43: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
+	3,  // 44: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
+	39, // 45: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
+	22, // 46: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
+	23, // 47: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
+	28, // 48: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
+	24, // 49: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
+	25, // 50: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
+	37, // 51: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
+	37, // 52: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
+	4,  // 53: safefile.v1.ListAuditEventsRequest.calls:type_name -> safefile.v1.AuditCalls
+	37, // 54: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
+	40, // 55: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
+	41, // 56: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
+	28, // 57: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
+	37, // 58: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
+	37, // 59: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
+	38, // 60: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
+	7,  // 61: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
+	21, // 62: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
+	27, // 63: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
+	30, // 64: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
+	32, // 65: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
+	5,  // 66: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
+	19, // 67: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
+	26, // 68: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
+	29, // 69: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
+	31, // 70: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
+	33, // 71: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
+	6,  // 72: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
+	67, // [67:73] is the sub-list for method output_type
+	61, // [61:67] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_admin_service_proto_init() }
@@ -3473,7 +3711,7 @@ func file_safefile_v1_admin_service_proto_init() {
 	file_safefile_v1_errors_proto_init()
 	file_safefile_v1_admin_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_safefile_v1_admin_service_proto_msgTypes[5].OneofWrappers = []any{}
-	file_safefile_v1_admin_service_proto_msgTypes[20].OneofWrappers = []any{
+	file_safefile_v1_admin_service_proto_msgTypes[21].OneofWrappers = []any{
 		(*WatchEventsResponse_Incident)(nil),
 		(*WatchEventsResponse_Replica)(nil),
 		(*WatchEventsResponse_Limit)(nil),
@@ -3487,8 +3725,8 @@ func file_safefile_v1_admin_service_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_admin_service_proto_rawDesc), len(file_safefile_v1_admin_service_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   31,
+			NumEnums:      5,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

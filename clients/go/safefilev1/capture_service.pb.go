@@ -308,7 +308,7 @@ const (
 	VerdictTopic_VERDICT_TOPIC_MIRROR VerdictTopic = 7
 	// Open incidents that no other finding has.
 	VerdictTopic_VERDICT_TOPIC_INCIDENTS VerdictTopic = 8
-	// Open alarms.
+	// Open alarms, and closed ones whose remaining files are neither mended nor accepted.
 	VerdictTopic_VERDICT_TOPIC_ALARMS VerdictTopic = 9
 )
 
@@ -504,6 +504,9 @@ type CaptureProgress struct {
 	State CaptureState `protobuf:"varint,1,opt,name=state,proto3,enum=safefile.v1.CaptureState" json:"state,omitempty"`
 	// True while it compares the tree with the history, before it stores anything. The totals are not known until then.
 	Counting bool `protobuf:"varint,2,opt,name=counting,proto3" json:"counting,omitempty"`
+	// True while the job waits for its turn, because its replica or its caller runs as many jobs of this kind as it may.
+	// The state is RUNNING meanwhile, and the job can be cancelled.
+	Queued bool `protobuf:"varint,80,opt,name=queued,proto3" json:"queued,omitempty"`
 	// Entries that it has compared.
 	EntriesExamined int64 `protobuf:"varint,3,opt,name=entries_examined,json=entriesExamined,proto3" json:"entries_examined,omitempty"`
 	// Entries that may differ from their newest revision, by their sizes and times.
@@ -577,6 +580,13 @@ func (x *CaptureProgress) GetState() CaptureState {
 func (x *CaptureProgress) GetCounting() bool {
 	if x != nil {
 		return x.Counting
+	}
+	return false
+}
+
+func (x *CaptureProgress) GetQueued() bool {
+	if x != nil {
+		return x.Queued
 	}
 	return false
 }
@@ -1570,7 +1580,8 @@ type StatusSummary struct {
 	Room *CaptureRoom `protobuf:"bytes,8,opt,name=room,proto3" json:"room,omitempty"`
 	// True when nothing is at the path. Such a tree is not protected, also if its history has the deletion.
 	Gone bool `protobuf:"varint,20,opt,name=gone,proto3" json:"gone,omitempty"`
-	// The excludes of schedules that the comparison has used besides those of the request.
+	// The excludes of schedules that the comparison has used besides those of the request. Those beyond 1 MiB are
+	// abbreviated as one entry, `sha256://HEX`.
 	StoredExclude []string `protobuf:"bytes,21,rep,name=stored_exclude,json=storedExclude,proto3" json:"stored_exclude,omitempty"`
 	// How many of the changed entries are `unsteady`.
 	EntriesUnsteady int64 `protobuf:"varint,40,opt,name=entries_unsteady,json=entriesUnsteady,proto3" json:"entries_unsteady,omitempty"`
@@ -2088,14 +2099,14 @@ type SetCaptureScheduleRequest struct {
 	// The tree. Empty means the whole volume.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore does not count.
-	// Captures, snapshots and GetStatus of the tree use them, too. They are added to the schedule's excludes. An earlier
-	// entry goes only if these have all of its patterns.
+	// Captures, snapshots and GetStatus of the tree use them, too. Empty keeps the schedule's excludes. Others take
+	// their place: INVALID_ARGUMENT without `replace` if they lack one of its patterns.
 	Exclude []string `protobuf:"bytes,3,rep,name=exclude,proto3" json:"exclude,omitempty"`
 	// The time from the start of one capture to the start of the next: from 1 second to 7 days. Unset keeps the
 	// schedule's interval; a new schedule needs one.
 	Interval *durationpb.Duration `protobuf:"bytes,4,opt,name=interval,proto3" json:"interval,omitempty"`
 	// Keeps captures as snapshots. A rule that is 0 keeps the schedule's count. A schedule without any rule makes no
-	// snapshots, and leaves earlier ones alone. All schedules together may keep 500.
+	// snapshots, and leaves earlier ones alone. All schedules together may keep 100,000.
 	Keep *RestorePoints `protobuf:"bytes,5,opt,name=keep,proto3" json:"keep,omitempty"`
 	// Keeps nothing of the path's schedule, as if this one were new. This removes excludes or a rule of `keep`. Without it,
 	// INVALID_ARGUMENT if the stored schedule is damaged.
@@ -2328,6 +2339,13 @@ type ListCaptureSchedulesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// The most schedules to return, up to 1,000; more is treated as 1,000. Zero means all. Negative is INVALID_ARGUMENT.
+	// A caller that wants only the `coverage` or the `verdict` sends 1.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
+	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Lists only the schedules at, above and below this path. Empty lists all.
+	Path string `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
 	// Also asks for the `coverage` of this path. Empty is the whole volume.
 	CoveragePath *string `protobuf:"bytes,30,opt,name=coverage_path,json=coveragePath,proto3,oneof" json:"coverage_path,omitempty"`
 	// Also asks for the `verdict` on all that the caller may read, or on the whole volume for an administrator. That reads
@@ -2376,6 +2394,27 @@ func (x *ListCaptureSchedulesRequest) GetVolume() string {
 	return ""
 }
 
+func (x *ListCaptureSchedulesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListCaptureSchedulesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListCaptureSchedulesRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
 func (x *ListCaptureSchedulesRequest) GetCoveragePath() string {
 	if x != nil && x.CoveragePath != nil {
 		return *x.CoveragePath
@@ -2402,6 +2441,8 @@ type ListCaptureSchedulesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The schedules, sorted by path.
 	Schedules []*CaptureSchedule `protobuf:"bytes,1,rep,name=schedules,proto3" json:"schedules,omitempty"`
+	// The `page_token` for the next page. Empty means that this was the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// Set with `coverage_path`.
 	Coverage *PathCoverage `protobuf:"bytes,30,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	// Set with `include_verdict`.
@@ -2447,6 +2488,13 @@ func (x *ListCaptureSchedulesResponse) GetSchedules() []*CaptureSchedule {
 		return x.Schedules
 	}
 	return nil
+}
+
+func (x *ListCaptureSchedulesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 func (x *ListCaptureSchedulesResponse) GetCoverage() *PathCoverage {
@@ -2826,6 +2874,8 @@ type VerdictFinding struct {
 	Alarm *Incident `protobuf:"bytes,5,opt,name=alarm,proto3" json:"alarm,omitempty"`
 	// True if the caller should store a schedule.
 	NeedsSchedule bool `protobuf:"varint,6,opt,name=needs_schedule,json=needsSchedule,proto3" json:"needs_schedule,omitempty"`
+	// The id of the closed alarm whose remaining files this is about, if the caller may see it.
+	ClosedAlarmId string `protobuf:"bytes,7,opt,name=closed_alarm_id,json=closedAlarmId,proto3" json:"closed_alarm_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2902,6 +2952,13 @@ func (x *VerdictFinding) GetNeedsSchedule() bool {
 	return false
 }
 
+func (x *VerdictFinding) GetClosedAlarmId() string {
+	if x != nil {
+		return x.ClosedAlarmId
+	}
+	return ""
+}
+
 var File_safefile_v1_capture_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_capture_service_proto_rawDesc = "" +
@@ -2918,10 +2975,11 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
 	"\x14StartCaptureResponse\x12.\n" +
-	"\acapture\x18\x01 \x01(\v2\x14.safefile.v1.CaptureR\acapture\"\xa8\x05\n" +
+	"\acapture\x18\x01 \x01(\v2\x14.safefile.v1.CaptureR\acapture\"\xc0\x05\n" +
 	"\x0fCaptureProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.CaptureStateR\x05state\x12\x1a\n" +
-	"\bcounting\x18\x02 \x01(\bR\bcounting\x12)\n" +
+	"\bcounting\x18\x02 \x01(\bR\bcounting\x12\x16\n" +
+	"\x06queued\x18P \x01(\bR\x06queued\x12)\n" +
 	"\x10entries_examined\x18\x03 \x01(\x03R\x0fentriesExamined\x12#\n" +
 	"\rentries_total\x18\x04 \x01(\x03R\fentriesTotal\x12!\n" +
 	"\fentries_done\x18\x05 \x01(\x03R\ventriesDone\x12\x1f\n" +
@@ -3067,15 +3125,20 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\"9\n" +
 	"\x1dDeleteCaptureScheduleResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\bR\adeleted\"\xc7\x01\n" +
+	"\adeleted\x18\x01 \x01(\bR\adeleted\"\x97\x02\n" +
 	"\x1bListCaptureSchedulesRequest\x12\x16\n" +
-	"\x06volume\x18\x01 \x01(\tR\x06volume\x12(\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x12\n" +
+	"\x04path\x18\x04 \x01(\tR\x04path\x12(\n" +
 	"\rcoverage_path\x18\x1e \x01(\tH\x00R\fcoveragePath\x88\x01\x01\x12'\n" +
 	"\x0finclude_verdict\x18P \x01(\bR\x0eincludeVerdict\x12+\n" +
 	"\x11comparison_tokens\x18Q \x03(\tR\x10comparisonTokensB\x10\n" +
-	"\x0e_coverage_path\"\xeb\x01\n" +
+	"\x0e_coverage_path\"\x93\x02\n" +
 	"\x1cListCaptureSchedulesResponse\x12:\n" +
-	"\tschedules\x18\x01 \x03(\v2\x1c.safefile.v1.CaptureScheduleR\tschedules\x125\n" +
+	"\tschedules\x18\x01 \x03(\v2\x1c.safefile.v1.CaptureScheduleR\tschedules\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x125\n" +
 	"\bcoverage\x18\x1e \x01(\v2\x19.safefile.v1.PathCoverageR\bcoverage\x12.\n" +
 	"\averdict\x18P \x01(\v2\x14.safefile.v1.VerdictR\averdict\x12(\n" +
 	"\x10paths_to_compare\x18Q \x03(\tR\x0epathsToCompare\"\x89\x01\n" +
@@ -3101,14 +3164,15 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x06answer\x18\x02 \x01(\tR\x06answer\x128\n" +
 	"\n" +
 	"as_of_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\basOfTime\x127\n" +
-	"\bfindings\x18\x04 \x03(\v2\x1b.safefile.v1.VerdictFindingR\bfindings\"\xfc\x01\n" +
+	"\bfindings\x18\x04 \x03(\v2\x1b.safefile.v1.VerdictFindingR\bfindings\"\xa4\x02\n" +
 	"\x0eVerdictFinding\x12/\n" +
 	"\x05topic\x18\x01 \x01(\x0e2\x19.safefile.v1.VerdictTopicR\x05topic\x12/\n" +
 	"\x05level\x18\x02 \x01(\x0e2\x19.safefile.v1.VerdictLevelR\x05level\x12\x17\n" +
 	"\x04path\x18\x03 \x01(\tH\x00R\x04path\x88\x01\x01\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12+\n" +
 	"\x05alarm\x18\x05 \x01(\v2\x15.safefile.v1.IncidentR\x05alarm\x12%\n" +
-	"\x0eneeds_schedule\x18\x06 \x01(\bR\rneedsScheduleB\a\n" +
+	"\x0eneeds_schedule\x18\x06 \x01(\bR\rneedsSchedule\x12&\n" +
+	"\x0fclosed_alarm_id\x18\a \x01(\tR\rclosedAlarmIdB\a\n" +
 	"\x05_path*\xc0\x01\n" +
 	"\fCaptureState\x12\x1d\n" +
 	"\x19CAPTURE_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +

@@ -47,7 +47,7 @@ type CaptureServiceClient interface {
 	// PATH_NOT_FOUND when the path neither exists nor has revisions.
 	StartCapture(ctx context.Context, in *StartCaptureRequest, opts ...grpc.CallOption) (*StartCaptureResponse, error)
 	// Describes the present state of a capture. RECOVERY_CAPTURE when it is not known. Captures are kept for 30 days, and
-	// of a schedule only the last 20.
+	// of a schedule only the last 20, or fewer if the volume has more than 1,000 schedules.
 	GetCapture(ctx context.Context, in *GetCaptureRequest, opts ...grpc.CallOption) (*GetCaptureResponse, error)
 	// Lists the caller's captures and the scheduled ones of trees that it may read, or all for an administrator; newest
 	// first and in pages.
@@ -64,12 +64,13 @@ type CaptureServiceClient interface {
 	GetStatus(ctx context.Context, in *GetStatusRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetStatusResponse], error)
 	// Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
 	// unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
-	// `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
-	// schedules for other paths.
+	// `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has
+	// 10,000 schedules for other paths.
 	SetCaptureSchedule(ctx context.Context, in *SetCaptureScheduleRequest, opts ...grpc.CallOption) (*SetCaptureScheduleResponse, error)
 	// Removes the schedule of a path. A capture that runs goes on. Needs `administer`.
 	DeleteCaptureSchedule(ctx context.Context, in *DeleteCaptureScheduleRequest, opts ...grpc.CallOption) (*DeleteCaptureScheduleResponse, error)
-	// Lists the schedules whose trees the caller may read, sorted by path.
+	// Lists the schedules whose trees the caller may read, sorted by path, all at once or in pages. LIMIT_EXCEEDED when an
+	// answer without pages, or the `coverage`, does not fit into a message.
 	ListCaptureSchedules(ctx context.Context, in *ListCaptureSchedulesRequest, opts ...grpc.CallOption) (*ListCaptureSchedulesResponse, error)
 	// Tries globs on a tree and its history, and warns of those that match nothing, everything, or less than the same text
 	// in a .gitignore. Of a large tree it tries the entries nearest the top. Changes nothing. The caller must be allowed to
@@ -217,7 +218,7 @@ type CaptureServiceServer interface {
 	// PATH_NOT_FOUND when the path neither exists nor has revisions.
 	StartCapture(context.Context, *StartCaptureRequest) (*StartCaptureResponse, error)
 	// Describes the present state of a capture. RECOVERY_CAPTURE when it is not known. Captures are kept for 30 days, and
-	// of a schedule only the last 20.
+	// of a schedule only the last 20, or fewer if the volume has more than 1,000 schedules.
 	GetCapture(context.Context, *GetCaptureRequest) (*GetCaptureResponse, error)
 	// Lists the caller's captures and the scheduled ones of trees that it may read, or all for an administrator; newest
 	// first and in pages.
@@ -234,12 +235,13 @@ type CaptureServiceServer interface {
 	GetStatus(*GetStatusRequest, grpc.ServerStreamingServer[GetStatusResponse]) error
 	// Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
 	// unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
-	// `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
-	// schedules for other paths.
+	// `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has
+	// 10,000 schedules for other paths.
 	SetCaptureSchedule(context.Context, *SetCaptureScheduleRequest) (*SetCaptureScheduleResponse, error)
 	// Removes the schedule of a path. A capture that runs goes on. Needs `administer`.
 	DeleteCaptureSchedule(context.Context, *DeleteCaptureScheduleRequest) (*DeleteCaptureScheduleResponse, error)
-	// Lists the schedules whose trees the caller may read, sorted by path.
+	// Lists the schedules whose trees the caller may read, sorted by path, all at once or in pages. LIMIT_EXCEEDED when an
+	// answer without pages, or the `coverage`, does not fit into a message.
 	ListCaptureSchedules(context.Context, *ListCaptureSchedulesRequest) (*ListCaptureSchedulesResponse, error)
 	// Tries globs on a tree and its history, and warns of those that match nothing, everything, or less than the same text
 	// in a .gitignore. Of a large tree it tries the entries nearest the top. Changes nothing. The caller must be allowed to

@@ -1442,7 +1442,7 @@ type MutationResult struct {
 	// True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
 	// the file, `warnings` says why. False for all other calls, and for `validated_only`.
 	InPlace bool `protobuf:"varint,72,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
-	// Set if RollbackFile, UndeleteFile or CopyFile has brought back a revision that has the damage of an open alarm: the
+	// Set if RollbackFile, UndeleteFile or CopyFile has brought back a revision that an alarm counts as ruined: the
 	// id of that incident. `warnings` says so, too.
 	AlarmId       string `protobuf:"bytes,80,opt,name=alarm_id,json=alarmId,proto3" json:"alarm_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2120,7 +2120,10 @@ type Alarm struct {
 	LaterSnapshot string `protobuf:"bytes,10,opt,name=later_snapshot,json=laterSnapshot,proto3" json:"later_snapshot,omitempty"`
 	// The tree that holds the losses that the alarm has counted, and both ends of each move. Empty means the path of the
 	// incident. Later damage may lie outside of it.
-	RestorePath   string `protobuf:"bytes,11,opt,name=restore_path,json=restorePath,proto3" json:"restore_path,omitempty"`
+	RestorePath string `protobuf:"bytes,11,opt,name=restore_path,json=restorePath,proto3" json:"restore_path,omitempty"`
+	// True if the alarm is closed, and the files that remain of it are neither mended nor accepted. Only ListIncidents and
+	// CloseIncident set it.
+	Unsettled     bool `protobuf:"varint,12,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2230,6 +2233,13 @@ func (x *Alarm) GetRestorePath() string {
 		return x.RestorePath
 	}
 	return ""
+}
+
+func (x *Alarm) GetUnsettled() bool {
+	if x != nil {
+		return x.Unsettled
+	}
+	return false
 }
 
 // One sign of damage, and where it was found.
@@ -2788,7 +2798,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\brevision\x18\v \x01(\x03R\brevision\x12\x18\n" +
 	"\amessage\x18\f \x01(\tR\amessage\x12\x19\n" +
 	"\btrace_id\x18\r \x01(\tR\atraceId\x12(\n" +
-	"\x05alarm\x18\x0e \x01(\v2\x12.safefile.v1.AlarmR\x05alarm\"\x97\x03\n" +
+	"\x05alarm\x18\x0e \x01(\v2\x12.safefile.v1.AlarmR\x05alarm\"\xb5\x03\n" +
 	"\x05Alarm\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x03R\x05files\x12#\n" +
 	"\rfiles_deleted\x18\x02 \x01(\x03R\ffilesDeleted\x12'\n" +
@@ -2802,7 +2812,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\bevidence\x18\t \x03(\v2\x1a.safefile.v1.AlarmEvidenceR\bevidence\x12%\n" +
 	"\x0elater_snapshot\x18\n" +
 	" \x01(\tR\rlaterSnapshot\x12!\n" +
-	"\frestore_path\x18\v \x01(\tR\vrestorePath\"\xc1\x01\n" +
+	"\frestore_path\x18\v \x01(\tR\vrestorePath\x12\x1c\n" +
+	"\tunsettled\x18\f \x01(\bR\tunsettled\"\xc1\x01\n" +
 	"\rAlarmEvidence\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.safefile.v1.AlarmEvidenceKindR\x04kind\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x12\n" +

@@ -133,10 +133,10 @@ const (
 	// A job has ended without doing all that was asked. No RPC fails so: this is the `incomplete_error` in a job's
 	// progress. FAILED_PRECONDITION, without an outcome: what the job has done stays. The metadata has `job_id`, and as
 	// `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `no_room` (a dry
-	// run that does not fit), `paths_failed`, `inside_damage` (the point has the damage of an open alarm),
+	// run that does not fit), `paths_failed`, `inside_damage` (it writes what an alarm counts as ruined),
 	// `paths_left`, `paths_in_doubt` (a rescue took back changes that may be work), `hard_links_not_kept`,
-	// `link_only` (the snapshot lacks the release of a deployed path), `nothing_selected`. The last six
-	// apply only to restores, undos and imports.
+	// `link_only` (the snapshot lacks the release of a deployed path), `parts_missing` (of a deleted directory, with
+	// `undelete`), `nothing_selected`. The last seven apply only to restores, undos and imports.
 	ErrorReason_ERROR_REASON_JOB_INCOMPLETE ErrorReason = 66
 	// The index in Redis does not answer. Nothing is lost, because it can be rebuilt from the volume. UNAVAILABLE with
 	// RetryInfo. Repeat with the same request_id.

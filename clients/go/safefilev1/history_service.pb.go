@@ -652,7 +652,10 @@ type ListDeletedRequest struct {
 	// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
 	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Asks for `summary` in place of a page. The call reads the whole tree. INVALID_ARGUMENT when the path exists.
-	Summarize     bool `protobuf:"varint,30,opt,name=summarize,proto3" json:"summarize,omitempty"`
+	Summarize bool `protobuf:"varint,30,opt,name=summarize,proto3" json:"summarize,omitempty"`
+	// With `summarize`: the path may be a directory that exists. The summary is then about the newest deletion in it
+	// whose paths are still gone. Restore its time with the policy NEVER.
+	Within        bool `protobuf:"varint,31,opt,name=within,proto3" json:"within,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -725,6 +728,13 @@ func (x *ListDeletedRequest) GetPageToken() string {
 func (x *ListDeletedRequest) GetSummarize() bool {
 	if x != nil {
 		return x.Summarize
+	}
+	return false
+}
+
+func (x *ListDeletedRequest) GetWithin() bool {
+	if x != nil {
+		return x.Within
 	}
 	return false
 }
@@ -1723,12 +1733,12 @@ type DeletionSummary struct {
 	// How many files were deleted before that time, and so do not come back.
 	FilesDeletedEarlier int64 `protobuf:"varint,3,opt,name=files_deleted_earlier,json=filesDeletedEarlier,proto3" json:"files_deleted_earlier,omitempty"`
 	// Set if captures may have split the deletion, so that `restore_time` gives only its last part. To add the rest,
-	// restore each of these times in this order, with the policy NEVER. At most five.
+	// restore each of these times in this order, with the policy NEVER. At most five. A restore with `undelete` keeps them.
 	EarlierTimes []*timestamppb.Timestamp `protobuf:"bytes,4,rep,name=earlier_times,json=earlierTimes,proto3" json:"earlier_times,omitempty"`
-	// Set if the last content of `file` has the damage of an open alarm: the last revision before that damage, which is
+	// Set if the last content of `file` has the damage of an unsettled alarm: the last revision before that damage, which is
 	// the one that UndeleteFile brings back.
 	SoundRevision int64 `protobuf:"varint,20,opt,name=sound_revision,json=soundRevision,proto3" json:"sound_revision,omitempty"`
-	// Set if `restore_time` lies inside the damage of an open alarm: the name of its good state. A restore from it with
+	// Set if `restore_time` lies inside the damage of an unsettled alarm: the name of its good state. A restore from it with
 	// `rescue` brings the directory back as it was before the damage.
 	GoodSnapshot  string `protobuf:"bytes,21,opt,name=good_snapshot,json=goodSnapshot,proto3" json:"good_snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1851,7 +1861,7 @@ const file_safefile_v1_history_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\xb8\x01\n" +
+	"\x04part\"\xd0\x01\n" +
 	"\x12ListDeletedRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1c\n" +
@@ -1859,7 +1869,8 @@ const file_safefile_v1_history_service_proto_rawDesc = "" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x05 \x01(\tR\tpageToken\x12\x1c\n" +
-	"\tsummarize\x18\x1e \x01(\bR\tsummarize\"\xab\x01\n" +
+	"\tsummarize\x18\x1e \x01(\bR\tsummarize\x12\x16\n" +
+	"\x06within\x18\x1f \x01(\bR\x06within\"\xab\x01\n" +
 	"\fDeletedEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12)\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x15.safefile.v1.FileTypeR\x04type\x12)\n" +

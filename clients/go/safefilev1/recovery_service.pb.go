@@ -101,7 +101,7 @@ const (
 	// It has ended, and no file has failed. Only `complete` in the progress says that all was done.
 	RestoreState_RESTORE_STATE_SUCCEEDED RestoreState = 3
 	// It has ended. Some files are restored; others failed, or an undo has left them alone, and they are as they were.
-	// The items say which.
+	// An undo may also have taken back only a part of a file's changes. The items say which.
 	RestoreState_RESTORE_STATE_PARTIALLY_FAILED RestoreState = 4
 	// It ended early, for the reason in `error`. Files that it had not reached are as they were.
 	RestoreState_RESTORE_STATE_FAILED RestoreState = 5
@@ -168,7 +168,7 @@ const (
 	RestoreAction_RESTORE_ACTION_RESTORED RestoreAction = 1
 	// The file was right already. Beyond the first 10,000 such files, a job that is no dry run may only count them.
 	RestoreAction_RESTORE_ACTION_UNCHANGED RestoreAction = 2
-	// The file was left as it was, because of the policy.
+	// The file was left as it was, because of the policy. In a rescue: it differs from the good state, and counts as work.
 	RestoreAction_RESTORE_ACTION_KEPT RestoreAction = 3
 	// The file was deleted, because it did not exist at the point.
 	RestoreAction_RESTORE_ACTION_DELETED RestoreAction = 4
@@ -356,6 +356,63 @@ func (x RemainingReason) Number() protoreflect.EnumNumber {
 // Deprecated: Use RemainingReason.Descriptor instead.
 func (RemainingReason) EnumDescriptor() ([]byte, []int) {
 	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{4}
+}
+
+// What is wrong with a file that remains of an alarm.
+type RemainingFileState int32
+
+const (
+	// Never sent.
+	RemainingFileState_REMAINING_FILE_STATE_UNSPECIFIED RemainingFileState = 0
+	// Another program has deleted it.
+	RemainingFileState_REMAINING_FILE_STATE_MISSING RemainingFileState = 1
+	// It shows damage, or is a ruined copy of another file.
+	RemainingFileState_REMAINING_FILE_STATE_RUINED RemainingFileState = 2
+	// Its change may be work or damage.
+	RemainingFileState_REMAINING_FILE_STATE_IN_DOUBT RemainingFileState = 3
+)
+
+// Enum value maps for RemainingFileState.
+var (
+	RemainingFileState_name = map[int32]string{
+		0: "REMAINING_FILE_STATE_UNSPECIFIED",
+		1: "REMAINING_FILE_STATE_MISSING",
+		2: "REMAINING_FILE_STATE_RUINED",
+		3: "REMAINING_FILE_STATE_IN_DOUBT",
+	}
+	RemainingFileState_value = map[string]int32{
+		"REMAINING_FILE_STATE_UNSPECIFIED": 0,
+		"REMAINING_FILE_STATE_MISSING":     1,
+		"REMAINING_FILE_STATE_RUINED":      2,
+		"REMAINING_FILE_STATE_IN_DOUBT":    3,
+	}
+)
+
+func (x RemainingFileState) Enum() *RemainingFileState {
+	p := new(RemainingFileState)
+	*p = x
+	return p
+}
+
+func (x RemainingFileState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RemainingFileState) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_recovery_service_proto_enumTypes[5].Descriptor()
+}
+
+func (RemainingFileState) Type() protoreflect.EnumType {
+	return &file_safefile_v1_recovery_service_proto_enumTypes[5]
+}
+
+func (x RemainingFileState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RemainingFileState.Descriptor instead.
+func (RemainingFileState) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{5}
 }
 
 // The path whose revisions to list.
@@ -1146,7 +1203,7 @@ type UndeleteFileRequest struct {
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Options of the change. Unset means the defaults of MutationOptions.
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	// The revision to bring back. Zero means the newest one with content. If that has the damage of an open alarm, it means
+	// The revision to bring back. Zero means the newest one with content. If that has the damage of an alarm, it means
 	// the last one before the damage, and `warnings` says so. Negative is INVALID_ARGUMENT.
 	Revision      int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1540,7 +1597,12 @@ type StartRestoreRequest struct {
 	//	*StartRestoreRequest_Undo
 	//	*StartRestoreRequest_PlanId
 	//	*StartRestoreRequest_AsOfSnapshot
+	//	*StartRestoreRequest_FinishId
 	Point isStartRestoreRequest_Point `protobuf_oneof:"point"`
+	// Says that the job is to bring back the deleted directory `path` as a whole. If captures have split its deletion, and
+	// `as_of_time` lacks the earlier parts, the job is not `complete`, and `finish_id` adds them. This costs one more scan
+	// of the directory's history. It has no effect on a path that exists, or with another kind of point.
+	Undelete bool `protobuf:"varint,94,opt,name=undelete,proto3" json:"undelete,omitempty"`
 	// What to do with existing files. Unset means ALWAYS.
 	OverwritePolicy OverwritePolicy `protobuf:"varint,6,opt,name=overwrite_policy,json=overwritePolicy,proto3,enum=safefile.v1.OverwritePolicy" json:"overwrite_policy,omitempty"`
 	// Restores only paths that match one of these globs, relative to `path`. `*` and `?` match within a name, `**` also
@@ -1723,6 +1785,22 @@ func (x *StartRestoreRequest) GetAsOfSnapshot() string {
 	return ""
 }
 
+func (x *StartRestoreRequest) GetFinishId() string {
+	if x != nil {
+		if x, ok := x.Point.(*StartRestoreRequest_FinishId); ok {
+			return x.FinishId
+		}
+	}
+	return ""
+}
+
+func (x *StartRestoreRequest) GetUndelete() bool {
+	if x != nil {
+		return x.Undelete
+	}
+	return false
+}
+
 func (x *StartRestoreRequest) GetOverwritePolicy() OverwritePolicy {
 	if x != nil {
 		return x.OverwritePolicy
@@ -1887,6 +1965,13 @@ type StartRestoreRequest_AsOfSnapshot struct {
 	AsOfSnapshot string `protobuf:"bytes,20,opt,name=as_of_snapshot,json=asOfSnapshot,proto3,oneof"`
 }
 
+type StartRestoreRequest_FinishId struct {
+	// The id of a job that is `finishable`. The new job takes up what that one has left: it plans the same request anew,
+	// or adds the next part of a deleted directory. It has `make_room` only as a dry run. Beside this, only `volume`,
+	// `request_id`, the locks, `umask` and `dry_run` may be set. RECOVERY_RESTORE when nothing is left to take up.
+	FinishId string `protobuf:"bytes,93,opt,name=finish_id,json=finishId,proto3,oneof"`
+}
+
 func (*StartRestoreRequest_AsOfTime) isStartRestoreRequest_Point() {}
 
 func (*StartRestoreRequest_AsOfOperation) isStartRestoreRequest_Point() {}
@@ -1896,6 +1981,8 @@ func (*StartRestoreRequest_Undo) isStartRestoreRequest_Point() {}
 func (*StartRestoreRequest_PlanId) isStartRestoreRequest_Point() {}
 
 func (*StartRestoreRequest_AsOfSnapshot) isStartRestoreRequest_Point() {}
+
+func (*StartRestoreRequest_FinishId) isStartRestoreRequest_Point() {}
 
 // The new restore.
 type StartRestoreResponse struct {
@@ -1998,10 +2085,15 @@ type RestoreProgress struct {
 	// True once the job has waited a second for its tree, until it has it. `current_path` is then the path that another
 	// caller holds, or the tree. ListLocks names the holder.
 	WaitingForLock bool `protobuf:"varint,92,opt,name=waiting_for_lock,json=waitingForLock,proto3" json:"waiting_for_lock,omitempty"`
+	// True while the job waits for its turn, because its replica or its caller runs as many jobs of this kind as it may.
+	// The state is RUNNING meanwhile, and the job can be cancelled.
+	Queued bool `protobuf:"varint,80,opt,name=queued,proto3" json:"queued,omitempty"`
 	// True while the restore selects its files.
 	Counting bool `protobuf:"varint,11,opt,name=counting,proto3" json:"counting,omitempty"`
 	// How many files were left alone: see RESTORE_ACTION_LEFT.
 	FilesLeft int64 `protobuf:"varint,12,opt,name=files_left,json=filesLeft,proto3" json:"files_left,omitempty"`
+	// How many files an undo has taken back only in part: see `RestoreItem.partial`.
+	FilesPartial int64 `protobuf:"varint,93,opt,name=files_partial,json=filesPartial,proto3" json:"files_partial,omitempty"`
 	// How many paths were looked at while `counting`.
 	FilesExamined int64 `protobuf:"varint,13,opt,name=files_examined,json=filesExamined,proto3" json:"files_examined,omitempty"`
 	// Files written or deleted a second, since the present replica began with them.
@@ -2176,6 +2268,13 @@ func (x *RestoreProgress) GetWaitingForLock() bool {
 	return false
 }
 
+func (x *RestoreProgress) GetQueued() bool {
+	if x != nil {
+		return x.Queued
+	}
+	return false
+}
+
 func (x *RestoreProgress) GetCounting() bool {
 	if x != nil {
 		return x.Counting
@@ -2186,6 +2285,13 @@ func (x *RestoreProgress) GetCounting() bool {
 func (x *RestoreProgress) GetFilesLeft() int64 {
 	if x != nil {
 		return x.FilesLeft
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetFilesPartial() int64 {
+	if x != nil {
+		return x.FilesPartial
 	}
 	return 0
 }
@@ -2549,6 +2655,11 @@ type RestoreItem struct {
 	Narrowed bool `protobuf:"varint,70,opt,name=narrowed,proto3" json:"narrowed,omitempty"`
 	// The directory existed, and the job has opened it to more users.
 	Opened bool `protobuf:"varint,71,opt,name=opened,proto3" json:"opened,omitempty"`
+	// An undo has taken back only the newest changes of the path. Older ones lie below a change of somebody else, which
+	// `note` names. The job is then not `complete`.
+	Partial bool `protobuf:"varint,93,opt,name=partial,proto3" json:"partial,omitempty"`
+	// With RESTORED, in a rescue: the change that was taken back may be work. `note` says why.
+	MayBeWork bool `protobuf:"varint,120,opt,name=may_be_work,json=mayBeWork,proto3" json:"may_be_work,omitempty"`
 	// True when the revision that it gets is unsteady, as Revision describes it. `note` says so, too.
 	Unsteady      bool `protobuf:"varint,40,opt,name=unsteady,proto3" json:"unsteady,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2662,6 +2773,20 @@ func (x *RestoreItem) GetOpened() bool {
 	return false
 }
 
+func (x *RestoreItem) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *RestoreItem) GetMayBeWork() bool {
+	if x != nil {
+		return x.MayBeWork
+	}
+	return false
+}
+
 func (x *RestoreItem) GetUnsteady() bool {
 	if x != nil {
 		return x.Unsteady
@@ -2695,6 +2820,10 @@ type Restore struct {
 	// For a dry run: the latest job that carries out its plan, or has done so at least in part. While that job runs, and
 	// after it has SUCCEEDED, StartRestore refuses the plan with RECOVERY_RESTORE.
 	AppliedRestoreId string `protobuf:"bytes,91,opt,name=applied_restore_id,json=appliedRestoreId,proto3" json:"applied_restore_id,omitempty"`
+	// True when the job has ended with work left, which StartRestore can take up by `finish_id`.
+	Finishable bool `protobuf:"varint,93,opt,name=finishable,proto3" json:"finishable,omitempty"`
+	// The later job that has taken up that work. It says what is left now, and this job is no longer `finishable`.
+	FinishingRestoreId string `protobuf:"bytes,94,opt,name=finishing_restore_id,json=finishingRestoreId,proto3" json:"finishing_restore_id,omitempty"`
 	// How often it was interrupted and taken over.
 	Takeovers int32 `protobuf:"varint,11,opt,name=takeovers,proto3" json:"takeovers,omitempty"`
 	// For people: for example, the snapshot may hold damage or has only a link, or an exclude has a foreign syntax.
@@ -2806,6 +2935,20 @@ func (x *Restore) GetIdentity() string {
 func (x *Restore) GetAppliedRestoreId() string {
 	if x != nil {
 		return x.AppliedRestoreId
+	}
+	return ""
+}
+
+func (x *Restore) GetFinishable() bool {
+	if x != nil {
+		return x.Finishable
+	}
+	return false
+}
+
+func (x *Restore) GetFinishingRestoreId() string {
+	if x != nil {
+		return x.FinishingRestoreId
 	}
 	return ""
 }
@@ -4097,8 +4240,11 @@ type PurgeRevisionsRequest struct {
 	// Takes `path`, with all below it, out of each snapshot that keeps one of the revisions, also out of restore points
 	// and the good states of alarms. Those snapshots keep all else. It needs the right to delete each of them.
 	RewriteSnapshots bool `protobuf:"varint,7,opt,name=rewrite_snapshots,json=rewriteSnapshots,proto3" json:"rewrite_snapshots,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// An id of the caller's choice, in the form of a request id. While the purge runs, GetReport at the same replica
+	// gives its progress for that id. Empty for none.
+	ProgressId    string `protobuf:"bytes,8,opt,name=progress_id,json=progressId,proto3" json:"progress_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PurgeRevisionsRequest) Reset() {
@@ -4178,6 +4324,13 @@ func (x *PurgeRevisionsRequest) GetRewriteSnapshots() bool {
 		return x.RewriteSnapshots
 	}
 	return false
+}
+
+func (x *PurgeRevisionsRequest) GetProgressId() string {
+	if x != nil {
+		return x.ProgressId
+	}
+	return ""
 }
 
 // A revision that a purge has left, and that was named or holds purged content.
@@ -5411,7 +5564,9 @@ type ImportTreeResponse struct {
 	// The request id: the caller's, or the one that the server made.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// What of the archive is not imported, for people. After 100, the last one counts the rest.
-	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The same for the symbolic links that lead out of the imported tree. They are imported as they are.
+	LinkWarnings  []string `protobuf:"bytes,5,rep,name=link_warnings,json=linkWarnings,proto3" json:"link_warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5470,6 +5625,13 @@ func (x *ImportTreeResponse) GetRequestId() string {
 func (x *ImportTreeResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ImportTreeResponse) GetLinkWarnings() []string {
+	if x != nil {
+		return x.LinkWarnings
 	}
 	return nil
 }
@@ -5608,7 +5770,12 @@ type CloseIncidentRequest struct {
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// The id of the incident.
-	IncidentId    string `protobuf:"bytes,2,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
+	IncidentId string `protobuf:"bytes,2,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
+	// Only counts the remaining files, and closes nothing. An alarm whose lost files are all back still ends by itself.
+	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Accepts the remaining files as they are, if the count of this call finds no more than this. Give the
+	// `files_damaged` that a person has seen. Unset accepts none. Negative is INVALID_ARGUMENT.
+	AcceptFiles   *int64 `protobuf:"varint,4,opt,name=accept_files,json=acceptFiles,proto3,oneof" json:"accept_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5657,6 +5824,20 @@ func (x *CloseIncidentRequest) GetIncidentId() string {
 	return ""
 }
 
+func (x *CloseIncidentRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *CloseIncidentRequest) GetAcceptFiles() int64 {
+	if x != nil && x.AcceptFiles != nil {
+		return *x.AcceptFiles
+	}
+	return 0
+}
+
 // The alarm that was closed.
 type CloseIncidentResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5664,7 +5845,8 @@ type CloseIncidentResponse struct {
 	Incident *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
 	// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored.
 	Suspects *SuspectSnapshots `protobuf:"bytes,30,opt,name=suspects,proto3" json:"suspects,omitempty"`
-	// How the tree differs from the good state. Unset if this call has not closed an alarm.
+	// How the tree differs from the good state. Unset for another incident, and once the good state is gone. The call
+	// waits five seconds for the count. If `counting` is set, ask ListIncidents with `alarm_id` until it is not.
 	Remains       *AlarmRemains `protobuf:"bytes,40,opt,name=remains,proto3" json:"remains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5721,17 +5903,27 @@ func (x *CloseIncidentResponse) GetRemains() *AlarmRemains {
 	return nil
 }
 
-// What a tree was like when its alarm was closed. Only files and links that the caller may read are counted.
+// The files and links that remain of an alarm, by its last count. A count is a job without a time limit.
 type AlarmRemains struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many files are new, changed or missing since the good state.
 	FilesDiffering int64 `protobuf:"varint,1,opt,name=files_differing,json=filesDiffering,proto3" json:"files_differing,omitempty"`
 	// How many of them seem damaged, or are in doubt. A restore with `rescue` mends or names them.
 	FilesDamaged int64 `protobuf:"varint,2,opt,name=files_damaged,json=filesDamaged,proto3" json:"files_damaged,omitempty"`
-	// False if the comparison has failed, or has not ended within ten seconds. The counts are then lower bounds.
+	// False if the comparison has failed, or none has ended yet. The counts are then lower bounds.
 	Complete bool `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"`
-	// When the snapshot of the good state expires.
-	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// When the snapshot of the good state expires. Unset while the alarm is open.
+	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// When the count began. Unset if none has ended yet.
+	CountTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=count_time,json=countTime,proto3" json:"count_time,omitempty"`
+	// True while a newer count is under way.
+	Counting bool `protobuf:"varint,6,opt,name=counting,proto3" json:"counting,omitempty"`
+	// Up to 1,000 of `files_damaged`, without those that the caller may not read. The dry run of a rescue lists all.
+	Files []*RemainingFile `protobuf:"bytes,7,rep,name=files,proto3" json:"files,omitempty"`
+	// True if an administrator has accepted the remaining files.
+	Accepted bool `protobuf:"varint,8,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// True if the alarm has ended by itself, because its lost files came back.
+	Returned      bool `protobuf:"varint,9,opt,name=returned,proto3" json:"returned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5794,6 +5986,96 @@ func (x *AlarmRemains) GetExpireTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *AlarmRemains) GetCountTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CountTime
+	}
+	return nil
+}
+
+func (x *AlarmRemains) GetCounting() bool {
+	if x != nil {
+		return x.Counting
+	}
+	return false
+}
+
+func (x *AlarmRemains) GetFiles() []*RemainingFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *AlarmRemains) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
+}
+
+func (x *AlarmRemains) GetReturned() bool {
+	if x != nil {
+		return x.Returned
+	}
+	return false
+}
+
+// A file that a rescue would mend or name.
+type RemainingFile struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its path.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// What is wrong with it.
+	State         RemainingFileState `protobuf:"varint,2,opt,name=state,proto3,enum=safefile.v1.RemainingFileState" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemainingFile) Reset() {
+	*x = RemainingFile{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemainingFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemainingFile) ProtoMessage() {}
+
+func (x *RemainingFile) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemainingFile.ProtoReflect.Descriptor instead.
+func (*RemainingFile) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *RemainingFile) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RemainingFile) GetState() RemainingFileState {
+	if x != nil {
+		return x.State
+	}
+	return RemainingFileState_REMAINING_FILE_STATE_UNSPECIFIED
+}
+
 // The incidents to list.
 type ListIncidentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5805,14 +6087,16 @@ type ListIncidentsRequest struct {
 	// INVALID_ARGUMENT. A page may be shorter without being the last: it ends before it has 4 MiB.
 	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
-	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Lists only the alarm with this id, open or closed, and its `remains`. The other fields then have no effect.
+	AlarmId       string `protobuf:"bytes,5,opt,name=alarm_id,json=alarmId,proto3" json:"alarm_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5824,7 +6108,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5837,7 +6121,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{57}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListIncidentsRequest) GetVolume() string {
@@ -5868,6 +6152,13 @@ func (x *ListIncidentsRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListIncidentsRequest) GetAlarmId() string {
+	if x != nil {
+		return x.AlarmId
+	}
+	return ""
+}
+
 // One page of incidents.
 type ListIncidentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5875,13 +6166,15 @@ type ListIncidentsResponse struct {
 	Incidents []*Incident `protobuf:"bytes,1,rep,name=incidents,proto3" json:"incidents,omitempty"`
 	// The `page_token` for the next page. Empty means that this was the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// With `alarm_id`: the files that remain of that alarm. Unset once its good state is gone.
+	Remains       *AlarmRemains `protobuf:"bytes,3,opt,name=remains,proto3" json:"remains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5893,7 +6186,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5906,7 +6199,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{58}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -5921,6 +6214,13 @@ func (x *ListIncidentsResponse) GetNextPageToken() string {
 		return x.NextPageToken
 	}
 	return ""
+}
+
+func (x *ListIncidentsResponse) GetRemains() *AlarmRemains {
+	if x != nil {
+		return x.Remains
+	}
+	return nil
 }
 
 // The state of the mirror.
@@ -5954,7 +6254,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5966,7 +6266,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5979,7 +6279,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{59}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Mirror) GetUrl() string {
@@ -6070,7 +6370,7 @@ type GetMirrorRequest struct {
 
 func (x *GetMirrorRequest) Reset() {
 	*x = GetMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6082,7 +6382,7 @@ func (x *GetMirrorRequest) String() string {
 func (*GetMirrorRequest) ProtoMessage() {}
 
 func (x *GetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6095,7 +6395,7 @@ func (x *GetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*GetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{60}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GetMirrorRequest) GetVolume() string {
@@ -6116,7 +6416,7 @@ type GetMirrorResponse struct {
 
 func (x *GetMirrorResponse) Reset() {
 	*x = GetMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6128,7 +6428,7 @@ func (x *GetMirrorResponse) String() string {
 func (*GetMirrorResponse) ProtoMessage() {}
 
 func (x *GetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6141,7 +6441,7 @@ func (x *GetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*GetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{61}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetMirrorResponse) GetMirror() *Mirror {
@@ -6162,7 +6462,7 @@ type WaitForMirrorRequest struct {
 
 func (x *WaitForMirrorRequest) Reset() {
 	*x = WaitForMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6174,7 +6474,7 @@ func (x *WaitForMirrorRequest) String() string {
 func (*WaitForMirrorRequest) ProtoMessage() {}
 
 func (x *WaitForMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6187,7 +6487,7 @@ func (x *WaitForMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForMirrorRequest.ProtoReflect.Descriptor instead.
 func (*WaitForMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{62}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *WaitForMirrorRequest) GetVolume() string {
@@ -6208,7 +6508,7 @@ type WaitForMirrorResponse struct {
 
 func (x *WaitForMirrorResponse) Reset() {
 	*x = WaitForMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6220,7 +6520,7 @@ func (x *WaitForMirrorResponse) String() string {
 func (*WaitForMirrorResponse) ProtoMessage() {}
 
 func (x *WaitForMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6233,7 +6533,7 @@ func (x *WaitForMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForMirrorResponse.ProtoReflect.Descriptor instead.
 func (*WaitForMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{63}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WaitForMirrorResponse) GetMirror() *Mirror {
@@ -6258,7 +6558,7 @@ type VerifyMirrorRequest struct {
 
 func (x *VerifyMirrorRequest) Reset() {
 	*x = VerifyMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6270,7 +6570,7 @@ func (x *VerifyMirrorRequest) String() string {
 func (*VerifyMirrorRequest) ProtoMessage() {}
 
 func (x *VerifyMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6283,7 +6583,7 @@ func (x *VerifyMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMirrorRequest.ProtoReflect.Descriptor instead.
 func (*VerifyMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{64}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *VerifyMirrorRequest) GetVolume() string {
@@ -6324,7 +6624,7 @@ type VerifyMirrorResponse struct {
 
 func (x *VerifyMirrorResponse) Reset() {
 	*x = VerifyMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6336,7 +6636,7 @@ func (x *VerifyMirrorResponse) String() string {
 func (*VerifyMirrorResponse) ProtoMessage() {}
 
 func (x *VerifyMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6349,7 +6649,7 @@ func (x *VerifyMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMirrorResponse.ProtoReflect.Descriptor instead.
 func (*VerifyMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{65}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *VerifyMirrorResponse) GetEvent() isVerifyMirrorResponse_Event {
@@ -6432,7 +6732,7 @@ type MirrorCounts struct {
 
 func (x *MirrorCounts) Reset() {
 	*x = MirrorCounts{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6444,7 +6744,7 @@ func (x *MirrorCounts) String() string {
 func (*MirrorCounts) ProtoMessage() {}
 
 func (x *MirrorCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6457,7 +6757,7 @@ func (x *MirrorCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCounts.ProtoReflect.Descriptor instead.
 func (*MirrorCounts) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{66}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *MirrorCounts) GetStates() int64 {
@@ -6519,7 +6819,7 @@ type MirrorFinding struct {
 
 func (x *MirrorFinding) Reset() {
 	*x = MirrorFinding{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6531,7 +6831,7 @@ func (x *MirrorFinding) String() string {
 func (*MirrorFinding) ProtoMessage() {}
 
 func (x *MirrorFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6544,7 +6844,7 @@ func (x *MirrorFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFinding.ProtoReflect.Descriptor instead.
 func (*MirrorFinding) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{67}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *MirrorFinding) GetKey() string {
@@ -6586,7 +6886,7 @@ type PruneMirrorRequest struct {
 
 func (x *PruneMirrorRequest) Reset() {
 	*x = PruneMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6598,7 +6898,7 @@ func (x *PruneMirrorRequest) String() string {
 func (*PruneMirrorRequest) ProtoMessage() {}
 
 func (x *PruneMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6611,7 +6911,7 @@ func (x *PruneMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneMirrorRequest.ProtoReflect.Descriptor instead.
 func (*PruneMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{68}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PruneMirrorRequest) GetVolume() string {
@@ -6636,7 +6936,7 @@ type PruneMirrorResponse struct {
 
 func (x *PruneMirrorResponse) Reset() {
 	*x = PruneMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[69]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6648,7 +6948,7 @@ func (x *PruneMirrorResponse) String() string {
 func (*PruneMirrorResponse) ProtoMessage() {}
 
 func (x *PruneMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[69]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6661,7 +6961,7 @@ func (x *PruneMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneMirrorResponse.ProtoReflect.Descriptor instead.
 func (*PruneMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{69}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *PruneMirrorResponse) GetStatesRemoved() int64 {
@@ -6696,7 +6996,7 @@ type SuspectSnapshots struct {
 
 func (x *SuspectSnapshots) Reset() {
 	*x = SuspectSnapshots{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[70]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6708,7 +7008,7 @@ func (x *SuspectSnapshots) String() string {
 func (*SuspectSnapshots) ProtoMessage() {}
 
 func (x *SuspectSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[70]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6721,7 +7021,7 @@ func (x *SuspectSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspectSnapshots.ProtoReflect.Descriptor instead.
 func (*SuspectSnapshots) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{70}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SuspectSnapshots) GetNames() []string {
@@ -6822,7 +7122,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"until_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tuntilTime\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\b\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -6833,7 +7133,9 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x0fas_of_operation\x18\x05 \x01(\tH\x00R\rasOfOperation\x12/\n" +
 	"\x04undo\x18\x10 \x01(\v2\x19.safefile.v1.UndoSelectorH\x00R\x04undo\x12\x19\n" +
 	"\aplan_id\x18\x11 \x01(\tH\x00R\x06planId\x12&\n" +
-	"\x0eas_of_snapshot\x18\x14 \x01(\tH\x00R\fasOfSnapshot\x12G\n" +
+	"\x0eas_of_snapshot\x18\x14 \x01(\tH\x00R\fasOfSnapshot\x12\x1d\n" +
+	"\tfinish_id\x18] \x01(\tH\x00R\bfinishId\x12\x1a\n" +
+	"\bundelete\x18^ \x01(\bR\bundelete\x12G\n" +
 	"\x10overwrite_policy\x18\x06 \x01(\x0e2\x1c.safefile.v1.OverwritePolicyR\x0foverwritePolicy\x12\x18\n" +
 	"\ainclude\x18\a \x03(\tR\ainclude\x12\x18\n" +
 	"\aexclude\x18\b \x03(\tR\aexclude\x12!\n" +
@@ -6866,7 +7168,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xdc\f\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\x99\r\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -6884,10 +7186,12 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"bytes_done\x18\t \x01(\x03R\tbytesDone\x12!\n" +
 	"\fcurrent_path\x18\n" +
 	" \x01(\tR\vcurrentPath\x12(\n" +
-	"\x10waiting_for_lock\x18\\ \x01(\bR\x0ewaitingForLock\x12\x1a\n" +
+	"\x10waiting_for_lock\x18\\ \x01(\bR\x0ewaitingForLock\x12\x16\n" +
+	"\x06queued\x18P \x01(\bR\x06queued\x12\x1a\n" +
 	"\bcounting\x18\v \x01(\bR\bcounting\x12\x1d\n" +
 	"\n" +
-	"files_left\x18\f \x01(\x03R\tfilesLeft\x12%\n" +
+	"files_left\x18\f \x01(\x03R\tfilesLeft\x12#\n" +
+	"\rfiles_partial\x18] \x01(\x03R\ffilesPartial\x12%\n" +
 	"\x0efiles_examined\x18\r \x01(\x03R\rfilesExamined\x12(\n" +
 	"\x10files_per_second\x18\x0e \x01(\x01R\x0efilesPerSecond\x12(\n" +
 	"\x10bytes_per_second\x18\x0f \x01(\x01R\x0ebytesPerSecond\x12H\n" +
@@ -6930,7 +7234,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x03R\tsizeBytes\x12\x18\n" +
 	"\adamaged\x18\x04 \x01(\bR\adamaged\x12\x12\n" +
-	"\x04etag\x18\x05 \x01(\tR\x04etag\"\x8e\x03\n" +
+	"\x04etag\x18\x05 \x01(\tR\x04etag\"\xc8\x03\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +
@@ -6943,8 +7247,10 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x04type\x18\a \x01(\x0e2\x15.safefile.v1.FileTypeR\x04type\x12\x12\n" +
 	"\x04note\x18\b \x01(\tR\x04note\x12\x1a\n" +
 	"\bnarrowed\x18F \x01(\bR\bnarrowed\x12\x16\n" +
-	"\x06opened\x18G \x01(\bR\x06opened\x12\x1a\n" +
-	"\bunsteady\x18( \x01(\bR\bunsteady\"\xb3\x04\n" +
+	"\x06opened\x18G \x01(\bR\x06opened\x12\x18\n" +
+	"\apartial\x18] \x01(\bR\apartial\x12\x1e\n" +
+	"\vmay_be_work\x18x \x01(\bR\tmayBeWork\x12\x1a\n" +
+	"\bunsteady\x18( \x01(\bR\bunsteady\"\x85\x05\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12:\n" +
@@ -6959,7 +7265,11 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\btrace_id\x18\t \x01(\tR\atraceId\x12\x1a\n" +
 	"\bidentity\x18\n" +
 	" \x01(\tR\bidentity\x12,\n" +
-	"\x12applied_restore_id\x18[ \x01(\tR\x10appliedRestoreId\x12\x1c\n" +
+	"\x12applied_restore_id\x18[ \x01(\tR\x10appliedRestoreId\x12\x1e\n" +
+	"\n" +
+	"finishable\x18] \x01(\bR\n" +
+	"finishable\x120\n" +
+	"\x14finishing_restore_id\x18^ \x01(\tR\x12finishingRestoreId\x12\x1c\n" +
 	"\ttakeovers\x18\v \x01(\x05R\ttakeovers\x12\x1a\n" +
 	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"2\n" +
 	"\x11GetRestoreRequest\x12\x1d\n" +
@@ -7060,7 +7370,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"incomplete\x18\v \x01(\tR\n" +
 	"incomplete\x12.\n" +
 	"\x05parts\x18\f \x03(\v2\x18.safefile.v1.HistoryPartR\x05parts\x12\x1a\n" +
-	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"\xe0\x01\n" +
+	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"\x81\x02\n" +
 	"\x15PurgeRevisionsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -7068,7 +7378,9 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\trecursive\x18\x04 \x01(\bR\trecursive\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x1b\n" +
 	"\tkeep_live\x18\x06 \x01(\bR\bkeepLive\x12+\n" +
-	"\x11rewrite_snapshots\x18\a \x01(\bR\x10rewriteSnapshots\"\xb4\x01\n" +
+	"\x11rewrite_snapshots\x18\a \x01(\bR\x10rewriteSnapshots\x12\x1f\n" +
+	"\vprogress_id\x18\b \x01(\tR\n" +
+	"progressId\"\xb4\x01\n" +
 	"\x11RemainingRevision\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x124\n" +
@@ -7174,14 +7486,15 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x19.safefile.v1.ImportHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\x9e\x01\n" +
+	"\x04part\"\xc3\x01\n" +
 	"\x12ImportTreeResponse\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12.\n" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"-\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12#\n" +
+	"\rlink_warnings\x18\x05 \x03(\tR\flinkWarnings\"-\n" +
 	"\x13RebuildIndexRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"\xb7\x01\n" +
 	"\x14RebuildIndexResponse\x12\x14\n" +
@@ -7189,30 +7502,44 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\trevisions\x18\x02 \x01(\x03R\trevisions\x12\x1a\n" +
 	"\bjournals\x18\x03 \x01(\x03R\bjournals\x12\x18\n" +
 	"\arecords\x18\x04 \x01(\x03R\arecords\x125\n" +
-	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\"O\n" +
+	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xa1\x01\n" +
 	"\x14CloseIncidentRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1f\n" +
 	"\vincident_id\x18\x02 \x01(\tR\n" +
-	"incidentId\"\xba\x01\n" +
+	"incidentId\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12&\n" +
+	"\faccept_files\x18\x04 \x01(\x03H\x00R\vacceptFiles\x88\x01\x01B\x0f\n" +
+	"\r_accept_files\"\xba\x01\n" +
 	"\x15CloseIncidentResponse\x121\n" +
 	"\bincident\x18\x01 \x01(\v2\x15.safefile.v1.IncidentR\bincident\x129\n" +
 	"\bsuspects\x18\x1e \x01(\v2\x1d.safefile.v1.SuspectSnapshotsR\bsuspects\x123\n" +
-	"\aremains\x18( \x01(\v2\x19.safefile.v1.AlarmRemainsR\aremains\"\xb5\x01\n" +
+	"\aremains\x18( \x01(\v2\x19.safefile.v1.AlarmRemainsR\aremains\"\xf6\x02\n" +
 	"\fAlarmRemains\x12'\n" +
 	"\x0ffiles_differing\x18\x01 \x01(\x03R\x0efilesDiffering\x12#\n" +
 	"\rfiles_damaged\x18\x02 \x01(\x03R\ffilesDamaged\x12\x1a\n" +
 	"\bcomplete\x18\x03 \x01(\bR\bcomplete\x12;\n" +
 	"\vexpire_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"expireTime\"\x93\x01\n" +
+	"expireTime\x129\n" +
+	"\n" +
+	"count_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tcountTime\x12\x1a\n" +
+	"\bcounting\x18\x06 \x01(\bR\bcounting\x120\n" +
+	"\x05files\x18\a \x03(\v2\x1a.safefile.v1.RemainingFileR\x05files\x12\x1a\n" +
+	"\baccepted\x18\b \x01(\bR\baccepted\x12\x1a\n" +
+	"\breturned\x18\t \x01(\bR\breturned\"Z\n" +
+	"\rRemainingFile\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x125\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x1f.safefile.v1.RemainingFileStateR\x05state\"\xae\x01\n" +
 	"\x14ListIncidentsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12'\n" +
 	"\x0funresolved_only\x18\x02 \x01(\bR\x0eunresolvedOnly\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x04 \x01(\tR\tpageToken\"t\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\x12\x19\n" +
+	"\balarm_id\x18\x05 \x01(\tR\aalarmId\"\xa9\x01\n" +
 	"\x15ListIncidentsResponse\x123\n" +
 	"\tincidents\x18\x01 \x03(\v2\x15.safefile.v1.IncidentR\tincidents\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd7\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x123\n" +
+	"\aremains\x18\x03 \x01(\v2\x19.safefile.v1.AlarmRemainsR\aremains\"\xd7\x03\n" +
 	"\x06Mirror\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12/\n" +
 	"\x13shipper_incarnation\x18\x02 \x01(\tR\x12shipperIncarnation\x12?\n" +
@@ -7301,7 +7628,12 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x17REMAINING_REASON_IN_USE\x10\x04\x12!\n" +
 	"\x1dREMAINING_REASON_SAME_CONTENT\x10\x05\x12!\n" +
 	"\x1dREMAINING_REASON_SHARED_BYTES\x10\x06\x12\x1d\n" +
-	"\x19REMAINING_REASON_SNAPSHOT\x10\a2\xb6\x11\n" +
+	"\x19REMAINING_REASON_SNAPSHOT\x10\a*\xa0\x01\n" +
+	"\x12RemainingFileState\x12$\n" +
+	" REMAINING_FILE_STATE_UNSPECIFIED\x10\x00\x12 \n" +
+	"\x1cREMAINING_FILE_STATE_MISSING\x10\x01\x12\x1f\n" +
+	"\x1bREMAINING_FILE_STATE_RUINED\x10\x02\x12!\n" +
+	"\x1dREMAINING_FILE_STATE_IN_DOUBT\x10\x032\xb6\x11\n" +
 	"\x0fRecoveryService\x12V\n" +
 	"\rListRevisions\x12!.safefile.v1.ListRevisionsRequest\x1a\".safefile.v1.ListRevisionsResponse\x12P\n" +
 	"\vGetRevision\x12\x1f.safefile.v1.GetRevisionRequest\x1a .safefile.v1.GetRevisionResponse\x12U\n" +
@@ -7346,246 +7678,252 @@ func file_safefile_v1_recovery_service_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_recovery_service_proto_rawDescData
 }
 
-var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
 var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(OverwritePolicy)(0),           // 0: safefile.v1.OverwritePolicy
 	(RestoreState)(0),              // 1: safefile.v1.RestoreState
 	(RestoreAction)(0),             // 2: safefile.v1.RestoreAction
 	(VerifyProblem)(0),             // 3: safefile.v1.VerifyProblem
 	(RemainingReason)(0),           // 4: safefile.v1.RemainingReason
-	(*ListRevisionsRequest)(nil),   // 5: safefile.v1.ListRevisionsRequest
-	(*ListRevisionsResponse)(nil),  // 6: safefile.v1.ListRevisionsResponse
-	(*GetRevisionRequest)(nil),     // 7: safefile.v1.GetRevisionRequest
-	(*GetRevisionResponse)(nil),    // 8: safefile.v1.GetRevisionResponse
-	(*ReadRevisionRequest)(nil),    // 9: safefile.v1.ReadRevisionRequest
-	(*ReadRevisionResponse)(nil),   // 10: safefile.v1.ReadRevisionResponse
-	(*DiffRevisionsRequest)(nil),   // 11: safefile.v1.DiffRevisionsRequest
-	(*DiffRevisionsResponse)(nil),  // 12: safefile.v1.DiffRevisionsResponse
-	(*RollbackFileRequest)(nil),    // 13: safefile.v1.RollbackFileRequest
-	(*RollbackFileResponse)(nil),   // 14: safefile.v1.RollbackFileResponse
-	(*UndeleteFileRequest)(nil),    // 15: safefile.v1.UndeleteFileRequest
-	(*UndeleteFileResponse)(nil),   // 16: safefile.v1.UndeleteFileResponse
-	(*PinRevisionRequest)(nil),     // 17: safefile.v1.PinRevisionRequest
-	(*PinRevisionResponse)(nil),    // 18: safefile.v1.PinRevisionResponse
-	(*UndoSelector)(nil),           // 19: safefile.v1.UndoSelector
-	(*StartRestoreRequest)(nil),    // 20: safefile.v1.StartRestoreRequest
-	(*StartRestoreResponse)(nil),   // 21: safefile.v1.StartRestoreResponse
-	(*RestoreProgress)(nil),        // 22: safefile.v1.RestoreProgress
-	(*RestoreRoom)(nil),            // 23: safefile.v1.RestoreRoom
-	(*DroppedContent)(nil),         // 24: safefile.v1.DroppedContent
-	(*RestoreItem)(nil),            // 25: safefile.v1.RestoreItem
-	(*Restore)(nil),                // 26: safefile.v1.Restore
-	(*GetRestoreRequest)(nil),      // 27: safefile.v1.GetRestoreRequest
-	(*GetRestoreResponse)(nil),     // 28: safefile.v1.GetRestoreResponse
-	(*ListRestoresRequest)(nil),    // 29: safefile.v1.ListRestoresRequest
-	(*ListRestoresResponse)(nil),   // 30: safefile.v1.ListRestoresResponse
-	(*WatchRestoreRequest)(nil),    // 31: safefile.v1.WatchRestoreRequest
-	(*WatchRestoreResponse)(nil),   // 32: safefile.v1.WatchRestoreResponse
-	(*CancelRestoreRequest)(nil),   // 33: safefile.v1.CancelRestoreRequest
-	(*CancelRestoreResponse)(nil),  // 34: safefile.v1.CancelRestoreResponse
-	(*VerifyStoreRequest)(nil),     // 35: safefile.v1.VerifyStoreRequest
-	(*VerifyProgress)(nil),         // 36: safefile.v1.VerifyProgress
-	(*VerifyFinding)(nil),          // 37: safefile.v1.VerifyFinding
-	(*VerifySummary)(nil),          // 38: safefile.v1.VerifySummary
-	(*VerifyStoreResponse)(nil),    // 39: safefile.v1.VerifyStoreResponse
-	(*ApplyRetentionRequest)(nil),  // 40: safefile.v1.ApplyRetentionRequest
-	(*RevisionRange)(nil),          // 41: safefile.v1.RevisionRange
-	(*ApplyRetentionResponse)(nil), // 42: safefile.v1.ApplyRetentionResponse
-	(*PurgeRevisionsRequest)(nil),  // 43: safefile.v1.PurgeRevisionsRequest
-	(*RemainingRevision)(nil),      // 44: safefile.v1.RemainingRevision
-	(*KeptName)(nil),               // 45: safefile.v1.KeptName
-	(*PurgeRevisionsResponse)(nil), // 46: safefile.v1.PurgeRevisionsResponse
-	(*RetentionPolicy)(nil),        // 47: safefile.v1.RetentionPolicy
-	(*GetRetentionRequest)(nil),    // 48: safefile.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),   // 49: safefile.v1.GetRetentionResponse
-	(*SetRetentionRequest)(nil),    // 50: safefile.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),   // 51: safefile.v1.SetRetentionResponse
-	(*ExportTreeRequest)(nil),      // 52: safefile.v1.ExportTreeRequest
-	(*ExportTreeResponse)(nil),     // 53: safefile.v1.ExportTreeResponse
-	(*ImportHeader)(nil),           // 54: safefile.v1.ImportHeader
-	(*ImportTreeRequest)(nil),      // 55: safefile.v1.ImportTreeRequest
-	(*ImportTreeResponse)(nil),     // 56: safefile.v1.ImportTreeResponse
-	(*RebuildIndexRequest)(nil),    // 57: safefile.v1.RebuildIndexRequest
-	(*RebuildIndexResponse)(nil),   // 58: safefile.v1.RebuildIndexResponse
-	(*CloseIncidentRequest)(nil),   // 59: safefile.v1.CloseIncidentRequest
-	(*CloseIncidentResponse)(nil),  // 60: safefile.v1.CloseIncidentResponse
-	(*AlarmRemains)(nil),           // 61: safefile.v1.AlarmRemains
-	(*ListIncidentsRequest)(nil),   // 62: safefile.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),  // 63: safefile.v1.ListIncidentsResponse
-	(*Mirror)(nil),                 // 64: safefile.v1.Mirror
-	(*GetMirrorRequest)(nil),       // 65: safefile.v1.GetMirrorRequest
-	(*GetMirrorResponse)(nil),      // 66: safefile.v1.GetMirrorResponse
-	(*WaitForMirrorRequest)(nil),   // 67: safefile.v1.WaitForMirrorRequest
-	(*WaitForMirrorResponse)(nil),  // 68: safefile.v1.WaitForMirrorResponse
-	(*VerifyMirrorRequest)(nil),    // 69: safefile.v1.VerifyMirrorRequest
-	(*VerifyMirrorResponse)(nil),   // 70: safefile.v1.VerifyMirrorResponse
-	(*MirrorCounts)(nil),           // 71: safefile.v1.MirrorCounts
-	(*MirrorFinding)(nil),          // 72: safefile.v1.MirrorFinding
-	(*PruneMirrorRequest)(nil),     // 73: safefile.v1.PruneMirrorRequest
-	(*PruneMirrorResponse)(nil),    // 74: safefile.v1.PruneMirrorResponse
-	(*SuspectSnapshots)(nil),       // 75: safefile.v1.SuspectSnapshots
-	nil,                            // 76: safefile.v1.UndoSelector.LabelsEntry
-	nil,                            // 77: safefile.v1.StartRestoreRequest.LabelsEntry
-	nil,                            // 78: safefile.v1.ImportHeader.LabelsEntry
-	(*Revision)(nil),               // 79: safefile.v1.Revision
-	(*ContentHeader)(nil),          // 80: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 81: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 82: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),        // 83: safefile.v1.MutationOptions
-	(*MutationResult)(nil),         // 84: safefile.v1.MutationResult
-	(*timestamppb.Timestamp)(nil),  // 85: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 86: google.protobuf.Duration
-	(*status.Status)(nil),          // 87: google.rpc.Status
-	(FileType)(0),                  // 88: safefile.v1.FileType
-	(*HistoryPart)(nil),            // 89: safefile.v1.HistoryPart
-	(*Incident)(nil),               // 90: safefile.v1.Incident
+	(RemainingFileState)(0),        // 5: safefile.v1.RemainingFileState
+	(*ListRevisionsRequest)(nil),   // 6: safefile.v1.ListRevisionsRequest
+	(*ListRevisionsResponse)(nil),  // 7: safefile.v1.ListRevisionsResponse
+	(*GetRevisionRequest)(nil),     // 8: safefile.v1.GetRevisionRequest
+	(*GetRevisionResponse)(nil),    // 9: safefile.v1.GetRevisionResponse
+	(*ReadRevisionRequest)(nil),    // 10: safefile.v1.ReadRevisionRequest
+	(*ReadRevisionResponse)(nil),   // 11: safefile.v1.ReadRevisionResponse
+	(*DiffRevisionsRequest)(nil),   // 12: safefile.v1.DiffRevisionsRequest
+	(*DiffRevisionsResponse)(nil),  // 13: safefile.v1.DiffRevisionsResponse
+	(*RollbackFileRequest)(nil),    // 14: safefile.v1.RollbackFileRequest
+	(*RollbackFileResponse)(nil),   // 15: safefile.v1.RollbackFileResponse
+	(*UndeleteFileRequest)(nil),    // 16: safefile.v1.UndeleteFileRequest
+	(*UndeleteFileResponse)(nil),   // 17: safefile.v1.UndeleteFileResponse
+	(*PinRevisionRequest)(nil),     // 18: safefile.v1.PinRevisionRequest
+	(*PinRevisionResponse)(nil),    // 19: safefile.v1.PinRevisionResponse
+	(*UndoSelector)(nil),           // 20: safefile.v1.UndoSelector
+	(*StartRestoreRequest)(nil),    // 21: safefile.v1.StartRestoreRequest
+	(*StartRestoreResponse)(nil),   // 22: safefile.v1.StartRestoreResponse
+	(*RestoreProgress)(nil),        // 23: safefile.v1.RestoreProgress
+	(*RestoreRoom)(nil),            // 24: safefile.v1.RestoreRoom
+	(*DroppedContent)(nil),         // 25: safefile.v1.DroppedContent
+	(*RestoreItem)(nil),            // 26: safefile.v1.RestoreItem
+	(*Restore)(nil),                // 27: safefile.v1.Restore
+	(*GetRestoreRequest)(nil),      // 28: safefile.v1.GetRestoreRequest
+	(*GetRestoreResponse)(nil),     // 29: safefile.v1.GetRestoreResponse
+	(*ListRestoresRequest)(nil),    // 30: safefile.v1.ListRestoresRequest
+	(*ListRestoresResponse)(nil),   // 31: safefile.v1.ListRestoresResponse
+	(*WatchRestoreRequest)(nil),    // 32: safefile.v1.WatchRestoreRequest
+	(*WatchRestoreResponse)(nil),   // 33: safefile.v1.WatchRestoreResponse
+	(*CancelRestoreRequest)(nil),   // 34: safefile.v1.CancelRestoreRequest
+	(*CancelRestoreResponse)(nil),  // 35: safefile.v1.CancelRestoreResponse
+	(*VerifyStoreRequest)(nil),     // 36: safefile.v1.VerifyStoreRequest
+	(*VerifyProgress)(nil),         // 37: safefile.v1.VerifyProgress
+	(*VerifyFinding)(nil),          // 38: safefile.v1.VerifyFinding
+	(*VerifySummary)(nil),          // 39: safefile.v1.VerifySummary
+	(*VerifyStoreResponse)(nil),    // 40: safefile.v1.VerifyStoreResponse
+	(*ApplyRetentionRequest)(nil),  // 41: safefile.v1.ApplyRetentionRequest
+	(*RevisionRange)(nil),          // 42: safefile.v1.RevisionRange
+	(*ApplyRetentionResponse)(nil), // 43: safefile.v1.ApplyRetentionResponse
+	(*PurgeRevisionsRequest)(nil),  // 44: safefile.v1.PurgeRevisionsRequest
+	(*RemainingRevision)(nil),      // 45: safefile.v1.RemainingRevision
+	(*KeptName)(nil),               // 46: safefile.v1.KeptName
+	(*PurgeRevisionsResponse)(nil), // 47: safefile.v1.PurgeRevisionsResponse
+	(*RetentionPolicy)(nil),        // 48: safefile.v1.RetentionPolicy
+	(*GetRetentionRequest)(nil),    // 49: safefile.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),   // 50: safefile.v1.GetRetentionResponse
+	(*SetRetentionRequest)(nil),    // 51: safefile.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),   // 52: safefile.v1.SetRetentionResponse
+	(*ExportTreeRequest)(nil),      // 53: safefile.v1.ExportTreeRequest
+	(*ExportTreeResponse)(nil),     // 54: safefile.v1.ExportTreeResponse
+	(*ImportHeader)(nil),           // 55: safefile.v1.ImportHeader
+	(*ImportTreeRequest)(nil),      // 56: safefile.v1.ImportTreeRequest
+	(*ImportTreeResponse)(nil),     // 57: safefile.v1.ImportTreeResponse
+	(*RebuildIndexRequest)(nil),    // 58: safefile.v1.RebuildIndexRequest
+	(*RebuildIndexResponse)(nil),   // 59: safefile.v1.RebuildIndexResponse
+	(*CloseIncidentRequest)(nil),   // 60: safefile.v1.CloseIncidentRequest
+	(*CloseIncidentResponse)(nil),  // 61: safefile.v1.CloseIncidentResponse
+	(*AlarmRemains)(nil),           // 62: safefile.v1.AlarmRemains
+	(*RemainingFile)(nil),          // 63: safefile.v1.RemainingFile
+	(*ListIncidentsRequest)(nil),   // 64: safefile.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),  // 65: safefile.v1.ListIncidentsResponse
+	(*Mirror)(nil),                 // 66: safefile.v1.Mirror
+	(*GetMirrorRequest)(nil),       // 67: safefile.v1.GetMirrorRequest
+	(*GetMirrorResponse)(nil),      // 68: safefile.v1.GetMirrorResponse
+	(*WaitForMirrorRequest)(nil),   // 69: safefile.v1.WaitForMirrorRequest
+	(*WaitForMirrorResponse)(nil),  // 70: safefile.v1.WaitForMirrorResponse
+	(*VerifyMirrorRequest)(nil),    // 71: safefile.v1.VerifyMirrorRequest
+	(*VerifyMirrorResponse)(nil),   // 72: safefile.v1.VerifyMirrorResponse
+	(*MirrorCounts)(nil),           // 73: safefile.v1.MirrorCounts
+	(*MirrorFinding)(nil),          // 74: safefile.v1.MirrorFinding
+	(*PruneMirrorRequest)(nil),     // 75: safefile.v1.PruneMirrorRequest
+	(*PruneMirrorResponse)(nil),    // 76: safefile.v1.PruneMirrorResponse
+	(*SuspectSnapshots)(nil),       // 77: safefile.v1.SuspectSnapshots
+	nil,                            // 78: safefile.v1.UndoSelector.LabelsEntry
+	nil,                            // 79: safefile.v1.StartRestoreRequest.LabelsEntry
+	nil,                            // 80: safefile.v1.ImportHeader.LabelsEntry
+	(*Revision)(nil),               // 81: safefile.v1.Revision
+	(*ContentHeader)(nil),          // 82: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 83: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 84: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),        // 85: safefile.v1.MutationOptions
+	(*MutationResult)(nil),         // 86: safefile.v1.MutationResult
+	(*timestamppb.Timestamp)(nil),  // 87: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 88: google.protobuf.Duration
+	(*status.Status)(nil),          // 89: google.rpc.Status
+	(FileType)(0),                  // 90: safefile.v1.FileType
+	(*HistoryPart)(nil),            // 91: safefile.v1.HistoryPart
+	(*Incident)(nil),               // 92: safefile.v1.Incident
 }
 var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
-	79,  // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
-	79,  // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
-	80,  // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
-	81,  // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
-	82,  // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	79,  // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
-	79,  // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
-	83,  // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
-	84,  // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
-	83,  // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	84,  // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	83,  // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
-	79,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
-	76,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
-	85,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
-	85,  // 15: safefile.v1.UndoSelector.until_time:type_name -> google.protobuf.Timestamp
-	85,  // 16: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	19,  // 17: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
+	81,  // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
+	81,  // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
+	82,  // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
+	83,  // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
+	84,  // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	81,  // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
+	81,  // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
+	85,  // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
+	86,  // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
+	85,  // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	86,  // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	85,  // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
+	81,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
+	78,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
+	87,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
+	87,  // 15: safefile.v1.UndoSelector.until_time:type_name -> google.protobuf.Timestamp
+	87,  // 16: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	20,  // 17: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
 	0,   // 18: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	77,  // 19: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
-	26,  // 20: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
+	79,  // 19: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
+	27,  // 20: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
 	1,   // 21: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
-	86,  // 22: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
-	87,  // 23: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
-	23,  // 24: safefile.v1.RestoreProgress.room:type_name -> safefile.v1.RestoreRoom
-	24,  // 25: safefile.v1.RestoreProgress.dropped:type_name -> safefile.v1.DroppedContent
+	88,  // 22: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
+	89,  // 23: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
+	24,  // 24: safefile.v1.RestoreProgress.room:type_name -> safefile.v1.RestoreRoom
+	25,  // 25: safefile.v1.RestoreProgress.dropped:type_name -> safefile.v1.DroppedContent
 	2,   // 26: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
-	87,  // 27: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
-	88,  // 28: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
-	20,  // 29: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
-	22,  // 30: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
-	25,  // 31: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
-	87,  // 32: safefile.v1.Restore.error:type_name -> google.rpc.Status
-	85,  // 33: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
-	85,  // 34: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
-	26,  // 35: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
-	26,  // 36: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
-	22,  // 37: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
-	25,  // 38: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
-	26,  // 39: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
+	89,  // 27: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
+	90,  // 28: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
+	21,  // 29: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
+	23,  // 30: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
+	26,  // 31: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
+	89,  // 32: safefile.v1.Restore.error:type_name -> google.rpc.Status
+	87,  // 33: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
+	87,  // 34: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
+	27,  // 35: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
+	27,  // 36: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
+	23,  // 37: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
+	26,  // 38: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
+	27,  // 39: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
 	3,   // 40: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
-	86,  // 41: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
-	36,  // 42: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
-	37,  // 43: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
-	38,  // 44: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
-	47,  // 45: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	86,  // 46: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
-	41,  // 47: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
-	86,  // 48: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
-	89,  // 49: safefile.v1.ApplyRetentionResponse.parts:type_name -> safefile.v1.HistoryPart
+	88,  // 41: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
+	37,  // 42: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
+	38,  // 43: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
+	39,  // 44: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
+	48,  // 45: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	88,  // 46: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
+	42,  // 47: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
+	88,  // 48: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
+	91,  // 49: safefile.v1.ApplyRetentionResponse.parts:type_name -> safefile.v1.HistoryPart
 	4,   // 50: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
-	85,  // 51: safefile.v1.KeptName.leave_time:type_name -> google.protobuf.Timestamp
-	41,  // 52: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
-	44,  // 53: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
-	85,  // 54: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
-	45,  // 55: safefile.v1.PurgeRevisionsResponse.kept_names:type_name -> safefile.v1.KeptName
-	86,  // 56: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
-	86,  // 57: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
-	47,  // 58: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	47,  // 59: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	47,  // 60: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	85,  // 61: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	80,  // 62: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
-	81,  // 63: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
-	82,  // 64: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	87,  // 51: safefile.v1.KeptName.leave_time:type_name -> google.protobuf.Timestamp
+	42,  // 52: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
+	45,  // 53: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
+	87,  // 54: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
+	46,  // 55: safefile.v1.PurgeRevisionsResponse.kept_names:type_name -> safefile.v1.KeptName
+	88,  // 56: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	88,  // 57: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
+	48,  // 58: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	48,  // 59: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	48,  // 60: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	87,  // 61: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	82,  // 62: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	83,  // 63: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	84,  // 64: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
 	0,   // 65: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	78,  // 66: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
-	54,  // 67: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
-	81,  // 68: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
-	82,  // 69: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
-	26,  // 70: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
-	86,  // 71: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	90,  // 72: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
-	75,  // 73: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
-	61,  // 74: safefile.v1.CloseIncidentResponse.remains:type_name -> safefile.v1.AlarmRemains
-	85,  // 75: safefile.v1.AlarmRemains.expire_time:type_name -> google.protobuf.Timestamp
-	90,  // 76: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	85,  // 77: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
-	85,  // 78: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
-	86,  // 79: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
-	86,  // 80: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
-	86,  // 81: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
-	64,  // 82: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	64,  // 83: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	71,  // 84: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
-	72,  // 85: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
-	71,  // 86: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
-	5,   // 87: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	7,   // 88: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	9,   // 89: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	11,  // 90: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	13,  // 91: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	15,  // 92: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	17,  // 93: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	20,  // 94: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	27,  // 95: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	29,  // 96: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	31,  // 97: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	33,  // 98: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	35,  // 99: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	40,  // 100: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	43,  // 101: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
-	65,  // 102: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
-	67,  // 103: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
-	69,  // 104: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
-	73,  // 105: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
-	48,  // 106: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
-	50,  // 107: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
-	52,  // 108: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
-	55,  // 109: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
-	57,  // 110: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	62,  // 111: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	59,  // 112: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
-	6,   // 113: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	8,   // 114: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	10,  // 115: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	12,  // 116: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	14,  // 117: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	16,  // 118: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	18,  // 119: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	21,  // 120: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	28,  // 121: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	30,  // 122: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	32,  // 123: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	34,  // 124: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	39,  // 125: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	42,  // 126: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	46,  // 127: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
-	66,  // 128: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
-	68,  // 129: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
-	70,  // 130: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
-	74,  // 131: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
-	49,  // 132: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
-	51,  // 133: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
-	53,  // 134: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
-	56,  // 135: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
-	58,  // 136: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	63,  // 137: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	60,  // 138: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
-	113, // [113:139] is the sub-list for method output_type
-	87,  // [87:113] is the sub-list for method input_type
-	87,  // [87:87] is the sub-list for extension type_name
-	87,  // [87:87] is the sub-list for extension extendee
-	0,   // [0:87] is the sub-list for field type_name
+	80,  // 66: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	55,  // 67: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
+	83,  // 68: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	84,  // 69: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	27,  // 70: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
+	88,  // 71: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	92,  // 72: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
+	77,  // 73: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
+	62,  // 74: safefile.v1.CloseIncidentResponse.remains:type_name -> safefile.v1.AlarmRemains
+	87,  // 75: safefile.v1.AlarmRemains.expire_time:type_name -> google.protobuf.Timestamp
+	87,  // 76: safefile.v1.AlarmRemains.count_time:type_name -> google.protobuf.Timestamp
+	63,  // 77: safefile.v1.AlarmRemains.files:type_name -> safefile.v1.RemainingFile
+	5,   // 78: safefile.v1.RemainingFile.state:type_name -> safefile.v1.RemainingFileState
+	92,  // 79: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	62,  // 80: safefile.v1.ListIncidentsResponse.remains:type_name -> safefile.v1.AlarmRemains
+	87,  // 81: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
+	87,  // 82: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
+	88,  // 83: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
+	88,  // 84: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
+	88,  // 85: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
+	66,  // 86: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	66,  // 87: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	73,  // 88: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
+	74,  // 89: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
+	73,  // 90: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
+	6,   // 91: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	8,   // 92: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	10,  // 93: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	12,  // 94: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	14,  // 95: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	16,  // 96: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	18,  // 97: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	21,  // 98: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	28,  // 99: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	30,  // 100: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	32,  // 101: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	34,  // 102: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	36,  // 103: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	41,  // 104: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	44,  // 105: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
+	67,  // 106: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
+	69,  // 107: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
+	71,  // 108: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
+	75,  // 109: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
+	49,  // 110: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	51,  // 111: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	53,  // 112: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	56,  // 113: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	58,  // 114: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	64,  // 115: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	60,  // 116: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
+	7,   // 117: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	9,   // 118: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	11,  // 119: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	13,  // 120: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	15,  // 121: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	17,  // 122: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	19,  // 123: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	22,  // 124: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	29,  // 125: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	31,  // 126: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	33,  // 127: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	35,  // 128: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	40,  // 129: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	43,  // 130: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	47,  // 131: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
+	68,  // 132: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
+	70,  // 133: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
+	72,  // 134: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
+	76,  // 135: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
+	50,  // 136: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	52,  // 137: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	54,  // 138: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	57,  // 139: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	59,  // 140: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	65,  // 141: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	61,  // 142: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
+	117, // [117:143] is the sub-list for method output_type
+	91,  // [91:117] is the sub-list for method input_type
+	91,  // [91:91] is the sub-list for extension type_name
+	91,  // [91:91] is the sub-list for extension extendee
+	0,   // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }
@@ -7606,6 +7944,7 @@ func file_safefile_v1_recovery_service_proto_init() {
 		(*StartRestoreRequest_Undo)(nil),
 		(*StartRestoreRequest_PlanId)(nil),
 		(*StartRestoreRequest_AsOfSnapshot)(nil),
+		(*StartRestoreRequest_FinishId)(nil),
 	}
 	file_safefile_v1_recovery_service_proto_msgTypes[17].OneofWrappers = []any{}
 	file_safefile_v1_recovery_service_proto_msgTypes[27].OneofWrappers = []any{
@@ -7632,7 +7971,8 @@ func file_safefile_v1_recovery_service_proto_init() {
 		(*ImportTreeRequest_Chunk)(nil),
 		(*ImportTreeRequest_Trailer)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[65].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[54].OneofWrappers = []any{}
+	file_safefile_v1_recovery_service_proto_msgTypes[66].OneofWrappers = []any{
 		(*VerifyMirrorResponse_Progress)(nil),
 		(*VerifyMirrorResponse_Finding)(nil),
 		(*VerifyMirrorResponse_Summary)(nil),
@@ -7642,8 +7982,8 @@ func file_safefile_v1_recovery_service_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_recovery_service_proto_rawDesc), len(file_safefile_v1_recovery_service_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   74,
+			NumEnums:      6,
+			NumMessages:   75,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

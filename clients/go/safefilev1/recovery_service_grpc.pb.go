@@ -144,7 +144,8 @@ type RecoveryServiceClient interface {
 	// configured otherwise. An incident that could not be written, because the volume takes no writes, is only in the
 	// log.
 	ListIncidents(ctx context.Context, in *ListIncidentsRequest, opts ...grpc.CallOption) (*ListIncidentsResponse, error)
-	// Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
+	// Closes an alarm, and counts the files that remain of it. Its good state then expires after 30 days. Until those
+	// files are mended or accepted, the tree does not count as safe, and a further call counts them again. Needs
 	// `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
 	// incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
 	// still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
@@ -562,7 +563,8 @@ type RecoveryServiceServer interface {
 	// configured otherwise. An incident that could not be written, because the volume takes no writes, is only in the
 	// log.
 	ListIncidents(context.Context, *ListIncidentsRequest) (*ListIncidentsResponse, error)
-	// Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
+	// Closes an alarm, and counts the files that remain of it. Its good state then expires after 30 days. Until those
+	// files are mended or accepted, the tree does not count as safe, and a further call counts them again. Needs
 	// `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
 	// incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
 	// still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.

@@ -116,8 +116,8 @@ type Snapshot struct {
 	Role SnapshotRole `protobuf:"varint,20,opt,name=role,proto3,enum=safefile.v1.SnapshotRole" json:"role,omitempty"`
 	// How many files its capture has stored as unsteady revisions, as Revision describes them.
 	UnsteadyCount int64 `protobuf:"varint,40,opt,name=unsteady_count,json=unsteadyCount,proto3" json:"unsteady_count,omitempty"`
-	// True if it may hold the damage of an alarm: it was made after the alarm's good state, and before the alarm was
-	// closed. The mark outlasts the alarm.
+	// True if it holds a content that an alarm counts as ruined, or could not be judged within five seconds. Missing files
+	// alone do not count. The mark outlasts the alarm.
 	Suspect bool `protobuf:"varint,30,opt,name=suspect,proto3" json:"suspect,omitempty"`
 	// The time of the files that it holds. For a snapshot that was made when a capture found losses, such as a good state,
 	// this is the end of the capture before. Otherwise it equals `create_time`.

@@ -44,7 +44,7 @@ type SnapshotServiceClient interface {
 	// A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
 	// there.
 	//
-	// Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 1,000 snapshots on the volume;
+	// Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 100,000 snapshots on the volume;
 	// VOLUME_UNAVAILABLE while the changes of a replica cannot be compacted.
 	CreateSnapshot(ctx context.Context, in *CreateSnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CreateSnapshotResponse], error)
 	// Describes one snapshot. BACKUP_VERSION when there is none, or the caller may neither read anything in its tree nor
@@ -133,7 +133,7 @@ type SnapshotServiceServer interface {
 	// A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
 	// there.
 	//
-	// Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 1,000 snapshots on the volume;
+	// Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 100,000 snapshots on the volume;
 	// VOLUME_UNAVAILABLE while the changes of a replica cannot be compacted.
 	CreateSnapshot(*CreateSnapshotRequest, grpc.ServerStreamingServer[CreateSnapshotResponse]) error
 	// Describes one snapshot. BACKUP_VERSION when there is none, or the caller may neither read anything in its tree nor

@@ -1446,6 +1446,9 @@ type TreeJobProgress struct {
 	State TreeJobState `protobuf:"varint,1,opt,name=state,proto3,enum=safefile.v1.TreeJobState" json:"state,omitempty"`
 	// True until it has walked the tree. It changes nothing before that, and the total is not known.
 	Counting bool `protobuf:"varint,2,opt,name=counting,proto3" json:"counting,omitempty"`
+	// True while the job waits for its turn, because its replica or its caller runs as many jobs of this kind as it may.
+	// The state is RUNNING meanwhile, and the job can be cancelled.
+	Queued bool `protobuf:"varint,80,opt,name=queued,proto3" json:"queued,omitempty"`
 	// The entries to move, delete or copy.
 	EntriesTotal int64 `protobuf:"varint,3,opt,name=entries_total,json=entriesTotal,proto3" json:"entries_total,omitempty"`
 	// How many of those are committed.
@@ -1506,6 +1509,13 @@ func (x *TreeJobProgress) GetState() TreeJobState {
 func (x *TreeJobProgress) GetCounting() bool {
 	if x != nil {
 		return x.Counting
+	}
+	return false
+}
+
+func (x *TreeJobProgress) GetQueued() bool {
+	if x != nil {
+		return x.Queued
 	}
 	return false
 }
@@ -2209,10 +2219,11 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +
 	"\x14StartTreeJobResponse\x12&\n" +
-	"\x03job\x18\x01 \x01(\v2\x14.safefile.v1.TreeJobR\x03job\"\x98\x03\n" +
+	"\x03job\x18\x01 \x01(\v2\x14.safefile.v1.TreeJobR\x03job\"\xb0\x03\n" +
 	"\x0fTreeJobProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.TreeJobStateR\x05state\x12\x1a\n" +
-	"\bcounting\x18\x02 \x01(\bR\bcounting\x12#\n" +
+	"\bcounting\x18\x02 \x01(\bR\bcounting\x12\x16\n" +
+	"\x06queued\x18P \x01(\bR\x06queued\x12#\n" +
 	"\rentries_total\x18\x03 \x01(\x03R\fentriesTotal\x12!\n" +
 	"\fentries_done\x18\x04 \x01(\x03R\ventriesDone\x12!\n" +
 	"\fbatches_done\x18\x05 \x01(\x03R\vbatchesDone\x12&\n" +

@@ -19,7 +19,10 @@ import { type ListSnapshotsResponse, type Snapshot, SnapshotRole } from "./gen/s
  */
 const LATE_MS_MIN = 600_000;
 
-export type ListedSnapshot = Pick<Snapshot, "name" | "path" | "pathHidden" | "role" | "captured" | "createTime" | "suspect">;
+export type ListedSnapshot = Pick<
+  Snapshot,
+  "name" | "path" | "pathHidden" | "role" | "captured" | "createTime" | "suspect"
+>;
 
 /** What the coverage needs of an answer of ListSnapshots. */
 export interface Listed extends Pick<ListSnapshotsResponse, "captures"> {

@@ -206,7 +206,15 @@ const Problems = ({ problems }: { problems: readonly CaptureProblem[] }) => (
   </Card>
 );
 
-const Schedules = ({ tree, schedules, more }: { tree: string; schedules: readonly CaptureSchedule[]; more: (() => void) | undefined }) => (
+const Schedules = ({
+  tree,
+  schedules,
+  more,
+}: {
+  tree: string;
+  schedules: readonly CaptureSchedule[];
+  more: (() => void) | undefined;
+}) => (
   <Card title="Scheduled captures">
     <Table
       rows={schedules}

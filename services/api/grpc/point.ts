@@ -1,8 +1,8 @@
-import { type SnapshotCatalog } from "../../history/catalog/catalog.js";
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Point as PointMessage } from "#gen/common_pb.js";
 import type { ExportTreeRequest, StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
+import type { SnapshotCatalog } from "../../history/catalog/catalog.js";
 import { isErased } from "../../model/erased-paths.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";

@@ -1,5 +1,5 @@
-import { asHint } from "../../model/async/hint.js";
 import { IncidentSchema } from "#gen/common_pb.js";
+import { asHint } from "../../model/async/hint.js";
 import { unsettledAlarmsIn } from "../../model/snapshot.js";
 import { type Incident, isOfOnePath, withoutMore } from "../../monitoring/incidents/incident.js";
 import { order } from "../../monitoring/incidents/ledger.js";

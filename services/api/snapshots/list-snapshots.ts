@@ -1,5 +1,3 @@
-import { batchesOf } from "../../model/async/sequences.js";
-import { type CapturedTree } from "../../model/captured-state.js";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Listed, ListedSnapshot } from "@safefile/client/internal/coverage";
@@ -12,6 +10,8 @@ import {
 } from "#gen/snapshot_service_pb.js";
 import { LimitExceededError } from "../../errors/index.js";
 import { type SnapshotQuery, snapshotPage, snapshotsNear } from "../../history/snapshots/listing.js";
+import { batchesOf } from "../../model/async/each.js";
+import type { CapturedTree } from "../../model/captured-state.js";
 import { isWithin } from "../../model/paths/path.js";
 import { shownOf } from "../../model/paths/release.js";
 import type { Snapshot } from "../../model/snapshot.js";
@@ -21,7 +21,15 @@ import { canonicalDirectory, checkLabels, checkPageSize, checkVolume, refuse } f
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
 import { fromToken, toToken } from "../history/page.js";
-import { JUDGEMENT_MS_MAX, type ListedState, listedStatesOf, suspectsFor, toCapturedState, toOutline, toSnapshot } from "./messages.js";
+import {
+  JUDGEMENT_MS_MAX,
+  type ListedState,
+  listedStatesOf,
+  suspectsFor,
+  toCapturedState,
+  toOutline,
+  toSnapshot,
+} from "./messages.js";
 
 /** A page token of snapshots: the id of the last one. */
 const SNAPSHOT_TOKEN = /^(\d{1,16})$/;
@@ -129,7 +137,9 @@ class SnapshotListing {
     }
     const captures: CapturedState[] = [];
     for await (const tree of this.capturedTrees())
-      for (const state of listedStatesOf([tree]).sort((left, right) => left.lastMs - right.lastMs).slice(-1))
+      for (const state of listedStatesOf([tree])
+        .sort((left, right) => left.lastMs - right.lastMs)
+        .slice(-1))
         captures.push(create(CapturedStateSchema, toCapturedState(state)));
     return { snapshots: found.sort((left, right) => left.id - right.id), captures };
   }
@@ -156,9 +166,7 @@ class SnapshotListing {
     const { namePrefix = "", newestFirst } = this.filter;
     const wanted = Object.entries(this.filter.labels ?? {});
     const accepts = ({ name, labels, path: tree }: Snapshot): boolean =>
-      name.startsWith(namePrefix) &&
-      wanted.every(([key, value]) => labels?.[key] === value) &&
-      this.shows(tree);
+      name.startsWith(namePrefix) && wanted.every(([key, value]) => labels?.[key] === value) && this.shows(tree);
     const query = { ...page, tree: this.path, namePrefix, accepts, isNewestFirst: newestFirst };
     return await snapshotPage(await this.on.history.catalog(), query);
   }
@@ -168,8 +176,11 @@ class SnapshotListing {
     const isSuspect = await this.suspectsAmong(snapshots);
     // Only the content time of the service's own snapshots depends on captures.
     const catalog = await this.on.history.catalog();
-    const capturesOf = ({ role, path }: Snapshot) => (role && role.is !== "restore point" ? catalog.capturesAbove(path) : []);
-    return await Array.fromAsync(snapshots, async (each) => toSnapshot(each, this.rights, isSuspect, await capturesOf(each)));
+    const capturesOf = ({ role, path }: Snapshot) =>
+      role && role.is !== "restore point" ? catalog.capturesAbove(path) : [];
+    return await Array.fromAsync(snapshots, async (each) =>
+      toSnapshot(each, this.rights, isSuspect, await capturesOf(each)),
+    );
   }
 
   /** The first `limit` captures after a position. It holds at most twice as many. */
@@ -178,7 +189,8 @@ class SnapshotListing {
     const direction = newestFirst ? -1 : 1;
     const wantedMs = captureTime && timestampMs(captureTime);
     const found: { state: ListedState; position: Position }[] = [];
-    const keepFirst = () => found.sort((left, right) => direction * compare(left.position, right.position)).splice(limit);
+    const keepFirst = () =>
+      found.sort((left, right) => direction * compare(left.position, right.position)).splice(limit);
     for await (const tree of this.capturedTrees()) {
       for (const state of listedStatesOf([tree])) {
         const position = positionOf(state);

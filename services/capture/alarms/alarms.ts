@@ -1,7 +1,7 @@
-import { ignoreDamagedCatalog } from "../../history/catalog/flush.js";
-import { oldestFirst, type SnapshotCatalog } from "../../history/catalog/catalog.js";
 import { ulid } from "ulid";
 import { ArgumentInvalidError } from "../../errors/index.js";
+import { oldestFirst, type SnapshotCatalog } from "../../history/catalog/catalog.js";
+import { ignoreDamagedCatalog } from "../../history/catalog/flush.js";
 import type { History } from "../../history/history.js";
 import type { AlarmScope } from "../../model/alarm-scope.js";
 import { LOSS_KINDS } from "../../model/damage.js";
@@ -213,7 +213,9 @@ export class Alarms {
   async suspectsAmong(snapshots: readonly Snapshot[], waitMsMax = Infinity): Promise<Suspects[]> {
     // An alarm stores its marks before it is settled. So read the alarms first, or one that settles now would be missed.
     const alarms: AlarmScope[] = [];
-    for (const { good, finding } of unsettledAlarmsIn(await this.goodStates(snapshots.length === 1 ? snapshots[0]!.path : ""))) {
+    for (const { good, finding } of unsettledAlarmsIn(
+      await this.goodStates(snapshots.length === 1 ? snapshots[0]!.path : ""),
+    )) {
       const mayHaveRuin = finding.isRuinous !== false && snapshots.some((each) => mayFollow(each, good));
       const scope = mayHaveRuin ? await this.scopeOf(good) : undefined;
       if (scope?.isRuinous) alarms.push(scope);
@@ -308,7 +310,12 @@ export class Alarms {
       if (!role) return [];
       return role === old ? [each] : [{ ...each, role, expireMs: each.expireMs ?? Date.now() + CLOSED_MS }];
     };
-    await orFromReserve(() => this.history.snapshotting.revise((catalog) => catalog.keptBy(id), (all) => all.flatMap(retired)));
+    await orFromReserve(() =>
+      this.history.snapshotting.revise(
+        (catalog) => catalog.keptBy(id),
+        (all) => all.flatMap(retired),
+      ),
+    );
     await this.end(id);
   }
 }

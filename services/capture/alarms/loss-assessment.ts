@@ -151,7 +151,8 @@ export class LossAssessment implements Disposable {
 
   private async counted(found: WalkResult | undefined) {
     const { dependencies } = this;
-    const open = openAlarmsIn(await (await dependencies.history.catalog()).goodStates(this.request.tree));
+    const outermost = this.trees.find(({ path }) => isWithin(this.request.tree, path))?.path ?? this.request.tree;
+    const open = openAlarmsIn(await (await dependencies.history.catalog()).goodStates(outermost));
     const trees: (Seen & AssessedTree)[] = [];
     for (const tree of this.trees) {
       const isGone = tree.hasSuspects && (await this.isTakenAway(tree));

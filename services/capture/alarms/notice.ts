@@ -1,5 +1,5 @@
 /** Builds the incident, including its message, that tells the user of an alarm about mass deletion or damage. */
-import { type SnapshotCatalog } from "../../history/catalog/catalog.js";
+import type { SnapshotCatalog } from "../../history/catalog/catalog.js";
 import { contentTimeOf } from "../../history/snapshots/captured-states.js";
 import type { Evidence } from "../../model/damage.js";
 import { type OpenAlarm, openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";

@@ -38,9 +38,11 @@ export async function takeProvisionalSnapshot(history: History, scope: Scope, si
   const last = await lastWhole(history, scope);
   const inTree = partsIn(path, last?.uncaptured ?? [path]);
   // If that capture has made a snapshot, this one has the same files, and is as unsteady.
-  const twin = last && (await (await history.catalog()).snapshotsOf(last.path)).findLast(
-    (each) => each.timeMs >= last.lastMs && each.unsteadyDirectories,
-  );
+  const twin =
+    last &&
+    (await (await history.catalog()).snapshotsOf(last.path)).findLast(
+      (each) => each.timeMs >= last.lastMs && each.unsteadyDirectories,
+    );
   const unsteady = partsIn(path, twin?.unsteadyDirectories ?? []);
   const provisional = {
     name: datedName("before", Date.now(), ulid()),

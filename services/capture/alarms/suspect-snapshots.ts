@@ -1,4 +1,4 @@
-import { type SnapshotCatalog } from "../../history/catalog/catalog.js";
+import type { SnapshotCatalog } from "../../history/catalog/catalog.js";
 import type { AlarmScope } from "../../model/alarm-scope.js";
 import { allOf, batchesOf } from "../../model/async/each.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";

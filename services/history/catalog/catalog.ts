@@ -133,7 +133,9 @@ export class SnapshotCatalog implements CapturedTrees {
 
   /** The snapshots that one alarm keeps. */
   async keptBy(incident: string): Promise<Snapshot[]> {
-    return await this.withIds((await this.entries.all(rangeOf(`a${incident}.`))).map(([, text]) => JSON.parse(text)[0]));
+    return await this.withIds(
+      (await this.entries.all(rangeOf(`a${incident}.`))).map(([, text]) => JSON.parse(text)[0]),
+    );
   }
 
   async expiredAt(nowMs: number): Promise<Snapshot[]> {
@@ -151,7 +153,10 @@ export class SnapshotCatalog implements CapturedTrees {
 
   /** How many snapshots `identity` has made, and the size of their records and different excludes. */
   async ownedBy(identity: string): Promise<{ count: number; sizeBytes: number }> {
-    return { count: await this.countAt(KEYS.owned(identity)), sizeBytes: await this.countAt(KEYS.ownedBytes(identity)) };
+    return {
+      count: await this.countAt(KEYS.owned(identity)),
+      sizeBytes: await this.countAt(KEYS.ownedBytes(identity)),
+    };
   }
 
   /** The captures of exactly this tree. */
@@ -174,7 +179,7 @@ export class SnapshotCatalog implements CapturedTrees {
     const old = new Set(before.tables.map(({ name }) => name));
     for (let at = 0; at < Math.max(1, tables.length); at++) {
       const [first = from, end = to] = [tables[at]?.from, tables[at + 1]?.from];
-      const range = [first > from ? first : from, end < to ? end : to] as const;
+      const range = [[first, from].sort()[1]!, [end, to].sort()[0]!] as const;
       if (range[0] >= range[1]) continue;
       const isOld = old.has(tables[at]?.name ?? "");
       const entries = isOld ? withoutRemoved(sliceOf(recent, range)) : await this.entries.all(range);
@@ -198,7 +203,11 @@ export class SnapshotCatalog implements CapturedTrees {
   }
 
   /** `keeps` is set for a directory. A path that is asked for itself is mostly a file, which nobody asks for again. */
-  private async above<Kind extends RecordKind>(path: string, kind: Kind, keeps = false): Promise<readonly Records[Kind][]> {
+  private async above<Kind extends RecordKind>(
+    path: string,
+    kind: Kind,
+    keeps = false,
+  ): Promise<readonly Records[Kind][]> {
     const { snapshots, trees } = this.state.totals;
     if ((kind === "s" ? snapshots : trees) === 0) return NONE;
     const kept = this.kept[kind];

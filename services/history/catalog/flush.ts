@@ -1,5 +1,5 @@
-import { isUnreadable } from "../../volume/unreadable.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import { CatalogDamagedError, merged, tableAt, withoutRemoved } from "./entries.js";
 import type { CatalogState, CatalogTable, Entry, RecentEntry } from "./state.js";
 import type { TableFiles } from "./table-files.js";

@@ -4,7 +4,6 @@
  * which any concurrent writer of those paths cancels.
  */
 
-import { hasTombstoneExpired } from "../manifest/deleted.js";
 import { memory } from "../../memory/budget.js";
 import type { Items } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -14,6 +13,7 @@ import { isFull } from "../../volume/reserve/reserve-use.js";
 import { Spill } from "../../volume/spill/spill.js";
 import { Reservation } from "../coordination/reservation.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { hasTombstoneExpired } from "../manifest/deleted.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { needsDeleted } from "../manifest/snapshot-retention.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";

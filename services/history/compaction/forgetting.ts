@@ -1,5 +1,4 @@
 import { yieldIfDue } from "../../model/async/event-loop.js";
-import { manifestAt, type PathManifest } from "../manifest/path-manifest.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { Reservation } from "../coordination/reservation.js";
@@ -9,6 +8,7 @@ import { hasTombstoneExpired } from "../manifest/deleted.js";
 import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
 import { storedBytesOf } from "../manifest/manifest.js";
 import { numberOf } from "../manifest/manifests.js";
+import { manifestAt, type PathManifest } from "../manifest/path-manifest.js";
 import type { GenerationRange } from "../manifest/snapshot-retention.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { addTo, type Tallies } from "../retention/plan.js";

@@ -1,4 +1,3 @@
-import { withoutExpired } from "../manifest/catalog-changes.js";
 import { OverloadedError } from "../../errors/index.js";
 import { retry } from "../../model/async/waiting.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
@@ -10,6 +9,7 @@ import { originalsOf } from "../../volume/store/originals.js";
 import { DurabilityError } from "../../volume/volume.js";
 import { expiredBases } from "../deltas/expired-bases.js";
 import type { HistoryDependencies, PackWanted } from "../dependencies.js";
+import { withoutExpired } from "../manifest/catalog-changes.js";
 import { forgetsAny } from "../manifest/deleted.js";
 import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import type { Policy } from "../manifest/policy.js";

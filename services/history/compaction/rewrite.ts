@@ -4,7 +4,6 @@
  * still in a separate file (an "object").
  */
 
-import { type Keepers } from "../retention/retention.js";
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import { partsOf } from "../../model/operation.js";
@@ -20,7 +19,7 @@ import { changeIn } from "../packs/packed-change.js";
 import type { StoredPath } from "../packs/stored-path.js";
 import type { Throttle } from "../packs/throttle.js";
 import { type RetentionPlan, sumOf } from "../retention/plan.js";
-import { assertStillExpired, type ExpiredChange } from "../retention/retention.js";
+import { assertStillExpired, type ExpiredChange, type Keepers } from "../retention/retention.js";
 import { Layouts } from "../store/layouts.js";
 import { objectOf, objectsOf } from "../writers/loose.js";
 import { gapOf, idOf, NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";

@@ -4,10 +4,6 @@
  * content of a journal record. A "hold" protects the revisions that a running restore needs.
  */
 
-import { type Current } from "../manifest/manifests.js";
-import { CatalogDamagedError } from "../catalog/entries.js";
-import { CATALOG_DIRECTORY, copiesOfTable, epochOfTable } from "../catalog/table-format.js";
-import { withoutExpired } from "../manifest/catalog-changes.js";
 import { eachOf } from "../../model/async/each.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
 import { andMore } from "../../monitoring/incidents/incident.js";
@@ -19,12 +15,15 @@ import { unlessFull } from "../../volume/reserve/reserve-use.js";
 import { TemporaryFile } from "../../volume/spill/temporary-file.js";
 import { inEachRoot } from "../../volume/store/history-root.js";
 import { unless } from "../../volume/volume.js";
+import { CatalogDamagedError } from "../catalog/entries.js";
+import { CATALOG_DIRECTORY, copiesOfTable, epochOfTable } from "../catalog/table-format.js";
 import { TREES } from "../claims/work-dir.js";
 import { isClosed } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { withoutExpired } from "../manifest/catalog-changes.js";
 import { assertCurrent } from "../manifest/evidence.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
-import { MANIFESTS, numberOf } from "../manifest/manifests.js";
+import { type Current, MANIFESTS, numberOf } from "../manifest/manifests.js";
 import { claimOf, isUncommitted } from "../manifest/tree-claim.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { isLoose } from "../writers/loose.js";

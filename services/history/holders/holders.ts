@@ -1,12 +1,11 @@
-import { isNeeded } from "../manifest/deleted.js";
-import { isProtected } from "../retention/retention.js";
-import { type PathManifest } from "../manifest/path-manifest.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { keepingAlarmOf } from "../manifest/alarm-retention.js";
+import { isNeeded } from "../manifest/deleted.js";
 import type { Manifest } from "../manifest/manifest.js";
+import type { PathManifest } from "../manifest/path-manifest.js";
 import { isInSnapshot, snapshotsWith } from "../manifest/snapshot-retention.js";
-import { type ExpiredChange } from "../retention/retention.js";
+import { type ExpiredChange, isProtected } from "../retention/retention.js";
 
 export const HOLDER_KINDS = ["live", "retention", "deleted", "snapshot", "pin", "expired"] as const;
 export type HolderKind = (typeof HOLDER_KINDS)[number];

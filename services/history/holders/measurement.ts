@@ -1,8 +1,8 @@
-import { withoutExpired } from "../manifest/catalog-changes.js";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { inPlace } from "../../model/delta.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { withoutExpired } from "../manifest/catalog-changes.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import type { Policy } from "../manifest/policy.js";
 import { isDelta } from "../packs/pack.js";

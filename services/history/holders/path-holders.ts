@@ -1,10 +1,10 @@
-import { manifestAt } from "../manifest/path-manifest.js";
 import { LRUCache } from "lru-cache";
 import type { RevisionId } from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { forgetMsOf } from "../manifest/deleted.js";
 import { type ListedPack, type Manifest, spanning } from "../manifest/manifest.js";
+import { manifestAt } from "../manifest/path-manifest.js";
 import { type Policy, policyOf, surelyKeeps } from "../manifest/policy.js";
 import type { StoredChange } from "../packs/stored-change.js";
 import type { StoredPath } from "../packs/stored-path.js";

@@ -3,9 +3,8 @@
  * state. Retention cannot tell which one that is. So it keeps each revision that another program has replaced or deleted
  * since the good state. A purge and `--make-room` may still remove them.
  */
-import { type OpenAlarm } from "../../model/snapshot.js";
-import { type PathManifest } from "./path-manifest.js";
-import { unsettledAlarmsIn, type Snapshot } from "../../model/snapshot.js";
+import { type OpenAlarm, type Snapshot, unsettledAlarmsIn } from "../../model/snapshot.js";
+import type { PathManifest } from "./path-manifest.js";
 
 /**
  * Losses that are found later than this after an alarm get no protection from it, or an alarm that nobody closes would

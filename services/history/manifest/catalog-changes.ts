@@ -42,7 +42,9 @@ export async function withRecords(
     await yieldIfDue();
   }
   const catalog = await catalogs.catalogOf(manifest).after(edit);
-  return withDue({ ...manifest, catalog }, [...new Set(snapshots.flatMap(([{ path }, sign]) => (sign < 0 ? path : [])))]);
+  return withDue({ ...manifest, catalog }, [
+    ...new Set(snapshots.flatMap(([{ path }, sign]) => (sign < 0 ? path : []))),
+  ]);
 }
 
 export async function withoutExpired(catalogs: Catalogs, manifest: Manifest, nowMs: number): Promise<Manifest> {

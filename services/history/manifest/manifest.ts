@@ -4,14 +4,14 @@
  * run of a replica, and has its own journal. A "baton" is the file that records which operation owns a path.
  */
 
-import { StoredCaptures, StoredSnapshot } from "../catalog/records.js";
-import { catalogFrom } from "../catalog/edit.js";
-import { CatalogState, EMPTY_CATALOG } from "../catalog/state.js";
 import { z } from "zod";
 import { checkedText, withChecksum } from "../../model/checksummed.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import { listExpander } from "../../model/patterns/long-excludes.js";
 import { FORMAT_VERSION } from "../../storage/protocol/format.js";
+import { catalogFrom } from "../catalog/edit.js";
+import { StoredCaptures, StoredSnapshot } from "../catalog/records.js";
+import { CatalogState, EMPTY_CATALOG } from "../catalog/state.js";
 import type { PackKey } from "../packs/keys.js";
 import type { ContentFile } from "../packs/pack.js";
 import { Policy } from "./policy.js";

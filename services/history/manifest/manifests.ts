@@ -1,7 +1,3 @@
-import { TableFiles } from "../catalog/table-files.js";
-import { type CatalogState, type CatalogTable } from "../catalog/state.js";
-import { CATALOG_SIZES, flushed } from "../catalog/flush.js";
-import { SnapshotCatalog } from "../catalog/catalog.js";
 import { Emitter } from "../../model/async/emitter.js";
 import { Serial } from "../../model/async/serial.js";
 import type { OperationId } from "../../model/operation.js";
@@ -13,6 +9,10 @@ import { orFromReserve, unlessFull } from "../../volume/reserve/reserve-use.js";
 import { inHistory } from "../../volume/store/history-root.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
+import { SnapshotCatalog } from "../catalog/catalog.js";
+import { CATALOG_SIZES, flushed } from "../catalog/flush.js";
+import type { CatalogState, CatalogTable } from "../catalog/state.js";
+import { TableFiles } from "../catalog/table-files.js";
 import { treesFreed, withDue } from "./due.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest, packsOf } from "./manifest.js";
 import { invalidatesCut } from "./snapshot-retention.js";

@@ -1,6 +1,10 @@
 import type { Snapshot } from "../../model/snapshot.js";
+import type { SnapshotCatalog } from "../catalog/catalog.js";
 import type { Manifest } from "./manifest.js";
-import type { Manifests } from "./manifests.js";
+
+export interface Catalogs {
+  catalogOf(manifest: Manifest): SnapshotCatalog;
+}
 
 /** A manifest with what its catalog says about one path. The rules of retention need both. */
 export interface PathManifest extends Manifest {
@@ -10,11 +14,7 @@ export interface PathManifest extends Manifest {
   readonly isCaptured: boolean;
 }
 
-export async function manifestAt(
-  catalogs: Pick<Manifests, "catalogOf">,
-  manifest: Manifest,
-  path: string,
-): Promise<PathManifest> {
+export async function manifestAt(catalogs: Catalogs, manifest: Manifest, path: string): Promise<PathManifest> {
   const catalog = catalogs.catalogOf(manifest);
   const snapshots = await catalog.snapshotsAbove(path);
   return { ...manifest, snapshots, isCaptured: (await catalog.capturesAbove(path)).length > 0 };

@@ -2,12 +2,13 @@
  * Decides which changes retention must keep for snapshots. A snapshot is a tree and a generation (version number) of
  * the manifest. For each path in the tree, it contains the change that was the newest in that generation.
  */
-import { firstOf } from "../catalog/entries.js";
-import { type PathManifest } from "./path-manifest.js";
+
 import { type ErasedPaths, isErased } from "../../model/erased-paths.js";
 import { isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import { firstOf } from "../catalog/entries.js";
 import type { Manifest } from "./manifest.js";
+import type { PathManifest } from "./path-manifest.js";
 
 /** The generations in which a change was the newest of its path: [generation, untilGeneration). */
 export interface GenerationRange {
@@ -43,7 +44,8 @@ export const snapshotsWith = (manifest: PathManifest, change: GenerationRange): 
  * Whether a snapshot contains the change. That includes a deleted snapshot that a restore or export is still reading.
  */
 export const isInSnapshot = (manifest: PathManifest, change: GenerationRange): boolean =>
-  snapshotsDuring(manifest, change).some((each) => holds(each, change)) || manifest.holds.some((each) => holds(each, change));
+  snapshotsDuring(manifest, change).some((each) => holds(each, change)) ||
+  manifest.holds.some((each) => holds(each, change));
 
 /**
  * Whether a snapshot needs the history of a deleted path, given all its `changes`. A snapshot that contains only the

@@ -1,11 +1,11 @@
 /** Finds where the store keeps the names of forgotten paths, which a purge must not or cannot remove. */
 
-import { CATALOG_DIRECTORY } from "../catalog/table-format.js";
-import { type SnapshotCatalog } from "../catalog/catalog.js";
 import { type KeptName, mayHaveName, mayName } from "../../model/paths/kept-name.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { readWhole } from "../../volume/network/stale-names.js";
 import { isHistoryName, shownName } from "../../volume/store/history-root.js";
+import type { SnapshotCatalog } from "../catalog/catalog.js";
+import { CATALOG_DIRECTORY } from "../catalog/table-format.js";
 import { RewritePolicy } from "../compaction/rewrite-policy.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
@@ -66,7 +66,8 @@ async function inCatalog(catalog: SnapshotCatalog, top: FilePath): Promise<strin
   for await (const { name, path, exclude, uncaptured, unsteadyDirectories = [] } of catalog.snapshotsAround(top))
     if (isWithin(path, top) || excludes(exclude) || names(...uncaptured, ...unsteadyDirectories)) own.push(name);
   const listed = `${own.slice(0, NAMED_MAX).join(", ")}${own.length > NAMED_MAX ? `, and ${own.length - NAMED_MAX} more` : ""}`;
-  const reasons = own.length > 0 ? [`These snapshots name them, as their path, as left out or as unsteady: ${listed}.`] : [];
+  const reasons =
+    own.length > 0 ? [`These snapshots name them, as their path, as left out or as unsteady: ${listed}.`] : [];
   for await (const { path, exclude, states } of catalog.capturesAround(top))
     if (excludes(exclude) || names(path, ...states.flatMap((each) => each.uncaptured)))
       return [...reasons, "The list of captures names them, as a captured tree or as left out."];

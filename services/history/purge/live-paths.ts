@@ -1,9 +1,10 @@
 /** Support for purging the history of paths whose live files remain. */
-import { withRecords } from "../manifest/catalog-changes.js";
+
 import { isBelow, isWithin } from "../../model/paths/path.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Needs } from "../compaction/forgetting.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { withRecords } from "../manifest/catalog-changes.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { isInSnapshot } from "../manifest/snapshot-retention.js";
 import { lackingAlso, withUncaptured } from "../snapshots/captured-states.js";

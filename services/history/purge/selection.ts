@@ -3,9 +3,6 @@
  * "forgetting" the path, which removes its whole history.
  */
 
-import { isNeeded } from "../manifest/deleted.js";
-import { isProtected, isPinned } from "../retention/retention.js";
-import { manifestAt } from "../manifest/path-manifest.js";
 import { ArgumentInvalidError, LimitExceededError } from "../../errors/index.js";
 import { byText } from "../../model/async/event-loop.js";
 import type { Items } from "../../model/async/sequences.js";
@@ -16,12 +13,14 @@ import type { Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { SpillList } from "../../volume/spill/spill.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { isNeeded } from "../manifest/deleted.js";
 import type { Manifest } from "../manifest/manifest.js";
+import { manifestAt } from "../manifest/path-manifest.js";
 import { needsDeleted, snapshotsWith } from "../manifest/snapshot-retention.js";
 import { changeIn } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
-import { type ExpiredChange, lifetimesOf, packedPath } from "../retention/retention.js";
+import { type ExpiredChange, isPinned, isProtected, lifetimesOf, packedPath } from "../retention/retention.js";
 import { needsBelow } from "./live-paths.js";
 
 /**

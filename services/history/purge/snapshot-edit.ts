@@ -1,10 +1,10 @@
-import { type Manifests } from "../manifest/manifests.js";
-import { withRecords } from "../manifest/catalog-changes.js";
 import { LimitExceededError } from "../../errors/index.js";
 import { ERASED_MAX, isErased, withErased } from "../../model/erased-paths.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import { withRecords } from "../manifest/catalog-changes.js";
 import type { Manifest } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
 
 /**
  * Takes the path of a purge out of the snapshots that keep its revisions.

@@ -4,21 +4,20 @@
  * newest revision.
  */
 
-import { type Snapshot } from "../../model/snapshot.js";
-import { isProtected, type Keepers } from "../retention/retention.js";
-import { manifestAt } from "../manifest/path-manifest.js";
-import { withRecords } from "../manifest/catalog-changes.js";
 import { drawFor } from "../../admission/call-memory.js";
 import { OWN_WORK } from "../../admission/shares.js";
 import { keyOf, type RevisionId } from "../../model/delta.js";
-import { mayLoseRevisions } from "../../model/snapshot.js";
+import { mayLoseRevisions, type Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Maintenance } from "../compaction/maintenance.js";
 import { deltasOn, memberOf } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { withRecords } from "../manifest/catalog-changes.js";
 import type { Manifest } from "../manifest/manifest.js";
+import { manifestAt } from "../manifest/path-manifest.js";
 import { snapshotsWith } from "../manifest/snapshot-retention.js";
 import { changeIn } from "../packs/packed-change.js";
+import { isProtected, type Keepers } from "../retention/retention.js";
 import { lackingAlso, mergeUncaptured } from "../snapshots/captured-states.js";
 import { sharesOf } from "../store/pack-shares.js";
 import { REVISION_BYTES } from "./purge-memory.js";
@@ -131,7 +130,9 @@ export class StoredDrops {
         }
       const all = [...losing.values()];
       const after = await Array.fromAsync(all, ({ snapshot, paths }) => lackingAlso(snapshot, mergeUncaptured(paths)));
-      const next = await withRecords(manifests, now, { snapshots: { before: all.map((each) => each.snapshot), after } });
+      const next = await withRecords(manifests, now, {
+        snapshots: { before: all.map((each) => each.snapshot), after },
+      });
       return next === now ? undefined : next;
     });
   }

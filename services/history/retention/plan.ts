@@ -4,23 +4,27 @@
  * check a path again.
  */
 
-import { isKeptFromRetention } from "./retention.js";
-import { freesAny } from "../manifest/due.js";
-import { hasTombstoneExpired } from "../manifest/deleted.js";
-import { manifestAt } from "../manifest/path-manifest.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { fromRow, revisionOf } from "../heads/entry.js";
-import { forgetMsOf } from "../manifest/deleted.js";
-import { mayExpire } from "../manifest/due.js";
+import { forgetMsOf, hasTombstoneExpired } from "../manifest/deleted.js";
+import { freesAny, mayExpire } from "../manifest/due.js";
 import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
+import { manifestAt } from "../manifest/path-manifest.js";
 import { NEWEST_KEPT, nextExpiryMsOf, policyOf } from "../manifest/policy.js";
 import { needsDeleted } from "../manifest/snapshot-retention.js";
 import type { Throttle } from "../packs/throttle.js";
 import { MinorChanges } from "./minor-changes.js";
 import { expiredWithMove, livesOn, MoveLinks, withAllTimes } from "./move-links.js";
-import { type ExpiredChange, lifetimesOf, packedPath, type RevisionRange, revisionsIn } from "./retention.js";
+import {
+  type ExpiredChange,
+  isKeptFromRetention,
+  lifetimesOf,
+  packedPath,
+  type RevisionRange,
+  revisionsIn,
+} from "./retention.js";
 import { UnreadableDeltas } from "./unreadable-deltas.js";
 
 /** About how many expired changes a plan caches. Other paths are evaluated again when their pack is rewritten. */

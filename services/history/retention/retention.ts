@@ -4,9 +4,6 @@
  */
 
 import { yieldIfDue } from "../../model/async/event-loop.js";
-import { keepingAlarmOf } from "../manifest/alarm-retention.js";
-import { pinsOf } from "../manifest/deleted.js";
-import { manifestAt, type PathManifest } from "../manifest/path-manifest.js";
 import { isBaseAtAnySize } from "../../model/delta.js";
 import { isOperationId } from "../../model/operation.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
@@ -14,7 +11,10 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { keepingAlarmOf } from "../manifest/alarm-retention.js";
+import { pinsOf } from "../manifest/deleted.js";
 import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
+import { manifestAt, type PathManifest } from "../manifest/path-manifest.js";
 import type { Lifetime } from "../manifest/policy.js";
 import { type GenerationRange, isInSnapshot } from "../manifest/snapshot-retention.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
@@ -104,7 +104,11 @@ export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[])
  * The changes of a path that retention may evaluate, with their lifetimes, newest first. No change is packed before its
  * predecessor (H11). So a revision that is missing from `ranges` is lost, and the later ones count as usual (I18).
  */
-export function lifetimesOf({ isCaptured }: Pick<PathManifest, "isCaptured">, path: FilePath, ranges: readonly RevisionRange[]): ExpiredChange[] {
+export function lifetimesOf(
+  { isCaptured }: Pick<PathManifest, "isCaptured">,
+  path: FilePath,
+  ranges: readonly RevisionRange[],
+): ExpiredChange[] {
   const lifetimes: ExpiredChange[] = [];
   let untilMs = LAST_MS;
   let untilGeneration = Number.POSITIVE_INFINITY;

@@ -1,15 +1,14 @@
-import { isKeptFromRetention } from "./retention.js";
-import { type Manifests } from "../manifest/manifests.js";
-import { manifestAt } from "../manifest/path-manifest.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Manifest } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
+import { manifestAt } from "../manifest/path-manifest.js";
 import { policyOf } from "../manifest/policy.js";
 import { changeIn } from "../packs/packed-change.js";
 import { recordSizeOf, revisionRangeOf } from "../writers/new-pack.js";
 import { MinorChanges } from "./minor-changes.js";
 import { expiredWithMove, withAllTimes } from "./move-links.js";
-import { type ExpiredChange, foundMsOf, isMinorChange, lifetimesOf } from "./retention.js";
+import { type ExpiredChange, foundMsOf, isKeptFromRetention, isMinorChange, lifetimesOf } from "./retention.js";
 
 type Change = { readonly record: OperationRecord };
 

@@ -4,9 +4,6 @@
  * small, by merging old states (docs/internals/captured-states.md).
  */
 
-import { type Manifest } from "../manifest/manifest.js";
-import { type Manifests } from "../manifest/manifests.js";
-import { withRecords } from "../manifest/catalog-changes.js";
 import { LimitExceededError } from "../../errors/index.js";
 import {
   type CapturedState,
@@ -17,6 +14,9 @@ import {
 import { isWithin } from "../../model/paths/path.js";
 import { isCaptured, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
+import { withRecords } from "../manifest/catalog-changes.js";
+import type { Manifest } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
 import { Uncaptured } from "./uncaptured.js";
 
 /** The most states of one tree, and their size. Each capture writes them all. A state takes about 200 bytes. */

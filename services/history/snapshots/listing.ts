@@ -1,8 +1,8 @@
 import { mapped } from "../../model/async/sequences.js";
-import { type SnapshotCatalog } from "../catalog/catalog.js";
 import { ancestorsOf, isWithin } from "../../model/paths/path.js";
 import { shownOf } from "../../model/paths/release.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import type { SnapshotCatalog } from "../catalog/catalog.js";
 
 export interface SnapshotQuery {
   /**
@@ -42,7 +42,10 @@ export async function snapshotPage(catalog: SnapshotCatalog, query: SnapshotQuer
   }
   const ids = namePrefix && (await catalog.idsNamed(namePrefix)).filter(isLater);
   const inOrder = ids
-    ? mapped(ids.sort((left, right) => direction * (left - right)), (id) => catalog.withId(id))
+    ? mapped(
+        ids.sort((left, right) => direction * (left - right)),
+        (id) => catalog.withId(id),
+      )
     : catalog.snapshotsAfter(afterId, isNewestFirst);
   for await (const each of inOrder) if (fits(each) && page.push(each) === limit) break;
   return page;

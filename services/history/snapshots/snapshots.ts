@@ -1,18 +1,18 @@
-import { SharedCuts } from "./shared-cuts.js";
-import { type Manifests } from "../manifest/manifests.js";
-import { type SnapshotCatalog } from "../catalog/catalog.js";
-import { type Replacement, withRecords, withoutExpired } from "../manifest/catalog-changes.js";
 import { isDeepStrictEqual } from "node:util";
 import { type Permit, Shares } from "../../admission/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
 import { deepened } from "../../model/patterns/exclude.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { beatMs } from "../../storage/journal/members.js";
+import type { SnapshotCatalog } from "../catalog/catalog.js";
 import type { Barrier } from "../coordination/barrier.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { type Replacement, withoutExpired, withRecords } from "../manifest/catalog-changes.js";
 import type { Manifest } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
 import { lackingAlso, newestState } from "./captured-states.js";
 import { ConsistentCuts, type CutSteps } from "./consistent-cuts.js";
+import { SharedCuts } from "./shared-cuts.js";
 
 const COUNT = new Shares("snapshots", {});
 const BYTES = new Shares("snapshotBytes", {});

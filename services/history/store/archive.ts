@@ -1,7 +1,7 @@
-import { asHint } from "../../model/async/hint.js";
 import { BackupVersionError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
 import { Emitter } from "../../model/async/emitter.js";
+import { asHint } from "../../model/async/hint.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";

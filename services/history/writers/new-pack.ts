@@ -367,7 +367,10 @@ export class NewPack implements AsyncDisposable {
    * Finishes the pack, and adds it to what `change` makes of the manifest, together with a table of
    * `heads` if there are any. Throws OvertakenError.
    */
-  async publish(change: (manifest: Manifest) => Manifest | Promise<Manifest>, heads: readonly HeadEntry[] = []): Promise<ListedPack> {
+  async publish(
+    change: (manifest: Manifest) => Manifest | Promise<Manifest>,
+    heads: readonly HeadEntry[] = [],
+  ): Promise<ListedPack> {
     const { dependencies, generation } = this;
     const pack = await this.finish();
     const tables: ListedTable[] = [];

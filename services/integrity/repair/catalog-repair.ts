@@ -36,12 +36,17 @@ export class CatalogRepair {
    */
   async keepUnlisted(isLost: boolean, report: Report): Promise<void> {
     const own = new Set(this.before.tables.flatMap(copiesOfTable));
-    const files = (isLost ? await listed(this.volume, CATALOG_DIRECTORY) : []).map((leaf) => `${CATALOG_DIRECTORY}/${leaf}`);
+    const files = (isLost ? await listed(this.volume, CATALOG_DIRECTORY) : []).map(
+      (leaf) => `${CATALOG_DIRECTORY}/${leaf}`,
+    );
     const others = files.filter((file) => !own.has(file));
     if (others.length === 0) return;
-    await report.step(`move ${others.length} files of tables of snapshots that no manifest lists to found/`, async () => {
-      for (const file of others) await keepFound(this.volume, file);
-    });
+    await report.step(
+      `move ${others.length} files of tables of snapshots that no manifest lists to found/`,
+      async () => {
+        for (const file of others) await keepFound(this.volume, file);
+      },
+    );
   }
 
   /** Call this when the manifest is whole. `isInstalled` says that it already has the new catalog. */
@@ -49,7 +54,8 @@ export class CatalogRepair {
     const { manifests, before, catalog } = this;
     if (catalog !== before) {
       const write = () => manifests.update((now) => ({ ...now, catalog }));
-      if (!isInstalled) await report.step("write the tables of snapshots anew, one of which is damaged or missing", write);
+      if (!isInstalled)
+        await report.step("write the tables of snapshots anew, one of which is damaged or missing", write);
       return;
     }
     for (const table of before.tables)

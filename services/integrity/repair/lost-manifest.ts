@@ -3,7 +3,6 @@
  * repair does not delete the files that it rejects. It moves them to the quarantine directory `found/`.
  */
 
-import { CatalogRepair } from "./catalog-repair.js";
 import { keepObjects } from "../../history/compaction/quarantine.js";
 import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
@@ -17,6 +16,7 @@ import { makeDirectories } from "../../storage/recovery/directories.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { shownName, withinRoot } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
+import { CatalogRepair } from "./catalog-repair.js";
 import { listed } from "./files.js";
 import type { JournalSurvey } from "./journal-survey.js";
 import { lostClaims } from "./lost-claims.js";

@@ -1,4 +1,3 @@
-import { RUN_REPAIR } from "./finding.js";
 import { isPackDamage } from "../../history/packs/failures.js";
 import type { PackedPath } from "../../history/packs/pack.js";
 import { changeIn } from "../../history/packs/packed-change.js";
@@ -9,6 +8,7 @@ import { globsOf } from "../../read/query/snapshot-scope.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import type { Finding } from "./finding.js";
+import { RUN_REPAIR } from "./finding.js";
 import type { VerifyScope } from "./scope.js";
 
 /** The maximum number of snapshots that the message of one finding names. */

@@ -1,5 +1,5 @@
-import { CATALOG_DIRECTORY } from "../../history/catalog/table-format.js";
 import { VolumeUnavailableError } from "../../errors/index.js";
+import { CATALOG_DIRECTORY } from "../../history/catalog/table-format.js";
 import { ManifestLostError } from "../../history/manifest/witness.js";
 import { fromPack } from "../../history/packs/failures.js";
 import { PACKS_DIRECTORY, type PackRef, PackRefusedError } from "../../history/packs/pack.js";

@@ -4,12 +4,11 @@
  * causing one.
  */
 
-import { type OpenAlarm } from "../../model/snapshot.js";
 import { detailsNameOf, differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-files.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Fingerprints } from "../../model/fingerprints.js";
 import { isWithin } from "../../model/paths/path.js";
-import { restoreCommandOf } from "../../model/snapshot.js";
+import { type OpenAlarm, restoreCommandOf } from "../../model/snapshot.js";
 import { ignoreDamagedPack } from "../../storage/journal/packed.js";
 import type { Volume } from "../../volume/volume.js";
 import type { MirrorState } from "../state.js";
@@ -44,7 +43,10 @@ export async function writeAlarmDetails(volume: Volume, { alarms = [] }: MirrorS
 }
 
 /** One line for each open alarm of the rebuilt state. */
-export const alarmLinesOf = ({ alarms, snapshot }: RebuildSelection & { readonly alarms: readonly OpenAlarm[] }): string[] =>
+export const alarmLinesOf = ({
+  alarms,
+  snapshot,
+}: RebuildSelection & { readonly alarms: readonly OpenAlarm[] }): string[] =>
   alarms.map(({ good, incident, finding }) => {
     const isBefore = snapshot && snapshot.id <= good.id && isWithin(good.path, snapshot.path);
     const next = isBefore

@@ -1,12 +1,12 @@
 /** Chooses the state from which a volume is rebuilt. A state is a manifest that was uploaded to the mirror. */
 
-import { type Snapshot } from "../../model/snapshot.js";
-import { ignoreDamagedCatalog } from "../../history/catalog/flush.js";
 import { CatalogDamagedError } from "../../history/catalog/entries.js";
-import { MirroredCatalogs } from "../mirrored-catalog.js";
+import { ignoreDamagedCatalog } from "../../history/catalog/flush.js";
 import { allOf } from "../../model/async/each.js";
+import type { Snapshot } from "../../model/snapshot.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { ContentLists } from "../content-lists.js";
+import { MirroredCatalogs } from "../mirrored-catalog.js";
 import { holds, type Inventory, isForeignObject, type MirrorReader } from "../reader.js";
 import { isPartKey } from "../schedule-parts.js";
 import { filesOf, isContentKey, type MirrorFile, type MirrorState, type StateName } from "../state.js";

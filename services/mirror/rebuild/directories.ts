@@ -1,4 +1,4 @@
-import { type Manifests } from "../../history/manifest/manifests.js";
+import type { Manifests } from "../../history/manifest/manifests.js";
 import { type DirectoryRights, permissionsIn } from "../../model/attributes/acl.js";
 import { CLOSED_MODE } from "../../model/attributes/directory-access.js";
 import { ancestorsOf, type FilePath, parentOf } from "../../model/paths/path.js";

@@ -1,4 +1,3 @@
-import { isCatalogKey } from "../state.js";
 import { BlockKind } from "../../history/packs/block.js";
 import { CONTENTS_DIRECTORY } from "../../history/packs/content-pack.js";
 import { isPackDamage } from "../../history/packs/failures.js";
@@ -14,7 +13,7 @@ import { MirrorDamagedError } from "../blocks.js";
 import { ContentLists } from "../content-lists.js";
 import { MirroredSchedules } from "../mirrored-schedules.js";
 import { isForeignObject, type MirrorReader } from "../reader.js";
-import { filesOf, type MirrorFile, type MirrorState } from "../state.js";
+import { filesOf, isCatalogKey, type MirrorFile, type MirrorState } from "../state.js";
 import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
 import { markClosed } from "./first-manifest.js";
 import { makeHeads } from "./new-heads.js";

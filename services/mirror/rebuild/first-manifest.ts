@@ -1,7 +1,6 @@
-import { type RebuildReport } from "./report.js";
-import { salvagedCatalog } from "../../history/catalog/salvage.js";
 import assert from "node:assert/strict";
 import { ulid } from "ulid";
+import { salvagedCatalog } from "../../history/catalog/salvage.js";
 import { treesFreed, withDue } from "../../history/manifest/due.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { BATON, HISTORY, Manifests, numberOf } from "../../history/manifest/manifests.js";
@@ -10,6 +9,7 @@ import { clockEpoch } from "../../storage/protocol/clock-epoch.js";
 import { closedName } from "../../storage/protocol/names.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
+import type { RebuildReport } from "./report.js";
 
 /**
  * How far the rebuilt volume's epochs (fencing tokens) start above the mirror's `epochFloor`. The lost volume has

@@ -2,10 +2,10 @@
  * Rebuilds a volume from its history root, a directory on a second file system that holds the packs and the manifest.
  * The history root is kept. Only the `.safefile` directory in the served tree is recreated.
  */
-import { completeCatalog } from "./first-manifest.js";
-import { withoutLaterStates } from "../../history/manifest/catalog-changes.js";
+
 import assert from "node:assert/strict";
 import { decodeTime } from "ulid";
+import { withoutLaterStates } from "../../history/manifest/catalog-changes.js";
 import { assertCurrent } from "../../history/manifest/evidence.js";
 import { type Manifest, packsOf } from "../../history/manifest/manifest.js";
 import { MANIFESTS, Manifests } from "../../history/manifest/manifests.js";
@@ -34,7 +34,7 @@ import { inHistory } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { DamagedStore } from "../damaged-store.js";
 import { readPackedMs } from "../packed-time.js";
-import { firstManifest, installManifest, markClosed } from "./first-manifest.js";
+import { completeCatalog, firstManifest, installManifest, markClosed } from "./first-manifest.js";
 import { many, type RebuildReport, timeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 

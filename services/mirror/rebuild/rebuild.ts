@@ -2,10 +2,9 @@
  * Rebuilds a lost volume. The source is either a "state" (an uploaded manifest) in the mirror, or the history root (the
  * volume's history on a second file system). docs/internals/rebuild.md has the steps.
  */
-import { completeCatalog } from "./first-manifest.js";
-import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
-import { type SnapshotCatalog } from "../../history/catalog/catalog.js";
+
 import assert from "node:assert/strict";
+import type { SnapshotCatalog } from "../../history/catalog/catalog.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { Manifests } from "../../history/manifest/manifests.js";
 import type { PackKey } from "../../history/packs/keys.js";
@@ -14,6 +13,7 @@ import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
 import { isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
 import { readVolumeId } from "../../storage/protocol/format.js";
 import { RebuildMark } from "../../storage/recovery/rebuild-mark.js";
 import { Filler } from "../../volume/fill/filler.js";
@@ -27,7 +27,7 @@ import { type MirrorSource, type MirrorStore, VersionsRefusedError } from "../st
 import { noteOwnDifferences, writeAlarmDetails } from "./alarms.js";
 import { chooseState, type StateChoice } from "./choice.js";
 import { RebuildFetcher } from "./fetcher.js";
-import { firstManifest, installManifest } from "./first-manifest.js";
+import { completeCatalog, firstManifest, installManifest } from "./first-manifest.js";
 import { assertReplaceable, continueVolume, lostChangesOf, mirrorEndOf } from "./in-place.js";
 import { continueHistory, idOfHistory, inspectTree } from "./kept-history.js";
 import { LiveTree, type WrittenTree } from "./live-tree.js";
@@ -146,7 +146,9 @@ class Rebuild {
     const { snapshot: name } = this.request;
     const snapshot = name === undefined ? undefined : await catalog.named(name);
     if (name === undefined || snapshot) return this.fitting(snapshot);
-    throw new RebuildRefusedError(`The record of the snapshot ${name} is lost. Empty the directory, and choose another.`);
+    throw new RebuildRefusedError(
+      `The record of the snapshot ${name} is lost. Empty the directory, and choose another.`,
+    );
   }
 
   protected async write(workDir: RebuildDirectory, note: RebuildCheckpoint): Promise<RebuiltVolume> {
@@ -160,7 +162,15 @@ class Rebuild {
     const selection = { tree, snapshot: await this.snapshotIn(catalog) };
     const alarms = openAlarmsIn(await catalog.goodStates());
     const { timeMs, schedules, keepsFiles = false } = note;
-    const facts = { ...selection, timeMs, schedules, manifest, alarms, keepsFiles, inPlace: this.request.inPlace === true };
+    const facts = {
+      ...selection,
+      timeMs,
+      schedules,
+      manifest,
+      alarms,
+      keepsFiles,
+      inPlace: this.request.inPlace === true,
+    };
     // Existing live files are left alone: only the operator can tell newer work from damage.
     if (keepsFiles)
       return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0, rebuiltMs: await new RebuildMark(volume).timeMs() };

@@ -1,10 +1,8 @@
-import { yieldIfDue } from "../../model/async/event-loop.js";
-import { treesAbove } from "../../model/paths/path.js";
-import { type CapturedTrees } from "../../model/captured-state.js";
 import { LRUCache } from "lru-cache";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
-import type { CapturedState, CapturedTree } from "../../model/captured-state.js";
-import { isBelow, isWithin } from "../../model/paths/path.js";
+import type { CapturedState, CapturedTree, CapturedTrees } from "../../model/captured-state.js";
+import { isBelow, isWithin, treesAbove } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { globsOf } from "./snapshot-scope.js";
 import type { TreeGlobs } from "./tree-globs.js";

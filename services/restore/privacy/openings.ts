@@ -1,10 +1,10 @@
-import { amongTrees } from "../../model/captured-state.js";
 import { hash } from "node:crypto";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { asHint } from "../../model/async/hint.js";
 import type { Items } from "../../model/async/sequences.js";
 import { type Access, type Audience, audienceOf, EVERYBODY } from "../../model/attributes/audience.js";
 import { accessOf, admitsMore } from "../../model/attributes/directory-access.js";
+import { amongTrees } from "../../model/captured-state.js";
 import type { FileInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { withCaptures } from "../../past/lacking.js";

@@ -1,9 +1,9 @@
-import { amongTrees } from "../../model/captured-state.js";
 import { LRUCache } from "lru-cache";
 import { asHint } from "../../model/async/hint.js";
 import { type Audience, admitsNew, audienceOf } from "../../model/attributes/audience.js";
 import { accessOf, type DirectoryAccess } from "../../model/attributes/directory-access.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
+import { amongTrees } from "../../model/captured-state.js";
 import { ancestorsOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import type { PastParts } from "../../past/dependencies.js";

@@ -1,8 +1,7 @@
-import { amongTrees, type CapturedTrees } from "../../model/captured-state.js";
 import { BackupError, ValidationError } from "../../errors/index.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { Items } from "../../model/async/sequences.js";
-import { capturedUntil } from "../../model/captured-state.js";
+import { amongTrees, type CapturedTrees, capturedUntil } from "../../model/captured-state.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { ignoreUnknown } from "../../past/past-tree.js";
@@ -82,7 +81,10 @@ export class UndoCapture {
     const key = `${foundMs} ${above.at(-1)?.path}`;
     if (this.before?.key !== key) {
       const timeMs = foundMs - 1;
-      this.before = { key, captures: PointCaptures.at(amongTrees(capturedUntil(above, timeMs)), this.tree, { timeMs }) };
+      this.before = {
+        key,
+        captures: PointCaptures.at(amongTrees(capturedUntil(above, timeMs)), this.tree, { timeMs }),
+      };
     }
     const last = await (await this.before.captures).of(path);
     return last !== undefined && !last.uncaptured.some((tree) => isWithin(path, tree));

@@ -1,9 +1,10 @@
 /** A restore of an alarm's `restorePath` with `deleteExtra` undoes all that the alarm counts, and never half of a move. */
-import { allSnapshots } from "../../history/catalog/fixture.js";
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import type { FilePath } from "../../../services/model/paths/path.js";
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import { restorerOf } from "../../restore/space/restorer.js";
 import { toRemove } from "../../support/core.js";
 import { alarmFixture } from "./fixture.js";

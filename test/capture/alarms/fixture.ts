@@ -1,5 +1,5 @@
 /** A core with alarms, whose clock a test can move forward. */
-import { allSnapshots } from "../../history/catalog/fixture.js";
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import type { TestContext } from "node:test";
@@ -10,6 +10,7 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import { Incidents } from "../../../services/monitoring/incidents/incidents.js";
 import { Ledger } from "../../../services/monitoring/incidents/ledger.js";
 import type { RestoreRequest } from "../../../services/restore/request.js";
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import { restorerOf } from "../../restore/space/restorer.js";
 import { type CoreOptions, World } from "../../support/core.js";
 import { all, settle } from "../engine/fixture.js";

@@ -1,10 +1,11 @@
 /** Each loss counts once, towards one alarm, whose good state is from before the accident. */
-import { allSnapshots } from "../../history/catalog/fixture.js";
+
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
 import { Fingerprints, fingerprintOf } from "../../../services/model/fingerprints.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import { historyOf, SCANNERS } from "../engine/fixture.js";
 import { alarmFixture, DAY_MS } from "./fixture.js";
 

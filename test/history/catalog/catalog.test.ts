@@ -19,15 +19,15 @@ import { isWithin } from "../../../services/model/paths/path.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
-import { Cleanup } from "../../support/cleanup.js";
 import { randomFrom } from "../../storage/protocol/scheduler.js";
+import { Cleanup } from "../../support/cleanup.js";
 import { seeds } from "../../support/seed.js";
 import { tempVolume } from "../../support/volume.js";
 import { allSnapshots, setSnapshots, snapshotOf, stateAt } from "./fixture.js";
 
 const SIZES = { recentBytesMax: 1_500, tableBytesMax: 4_000 };
 /** Some sort between a tree and the trees below it, or need escapes. */
-const TREES = ["", "a", "a/b", "a/b/c", "a.b", "a b", "a\u0001", "a0", "é\t\"x\n", "\u{1f600}/y", "z"];
+const TREES = ["", "a", "a/b", "a/b/c", "a.b", "a b", "a\u0001", "a0", 'é\t"x\n', "\u{1f600}/y", "z"];
 const EXCLUDES = [[], [], ["*.o"], ["tmp", "x".repeat(5_000)]];
 const IDENTITIES = ["", "amy", "amy2"];
 
@@ -113,7 +113,10 @@ for (const seed of seeds(2))
       });
       all = [...all.filter((each) => !before.includes(each)), ...after].sort((left, right) => left.id - right.id);
       const own = trees.find(({ path, exclude }) => path === scope.path && `${exclude}` === `${scope.exclude}`);
-      trees = [...trees.filter((each) => each !== own), withState(own ?? { ...scope, states: [] }, stateAt(step), false)];
+      trees = [
+        ...trees.filter((each) => each !== own),
+        withState(own ?? { ...scope, states: [] }, stateAt(step), false),
+      ];
 
       const { manifest } = await manifests.current();
       const listed = manifest.catalog.tables.flatMap(copiesOfTable).map((name) => name.split("/").at(-1));
@@ -130,7 +133,8 @@ for (const seed of seeds(2))
     assert.equal(all.length, 0);
   });
 
-const many = (count: number): Snapshot[] => Array.from({ length: count }, (_, at) => snapshotOf(at + 1, `w/${at % 40}`));
+const many = (count: number): Snapshot[] =>
+  Array.from({ length: count }, (_, at) => snapshotOf(at + 1, `w/${at % 40}`));
 
 test("a reader whose tables are replaced still finds each record that has stayed", async (t) => {
   const { replica } = await open(t);

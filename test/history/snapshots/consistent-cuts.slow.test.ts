@@ -1,6 +1,5 @@
 /** The consistent cut of a snapshot, with replicas that act at chosen moments. */
 
-import { allSnapshots } from "../catalog/fixture.js";
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
@@ -9,6 +8,7 @@ import type { Snapshot } from "../../../services/model/snapshot.js";
 import { type Core, ioError, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
 import { submit, writing } from "../../trees/scenario.js";
+import { allSnapshots } from "../catalog/fixture.js";
 import { beside, FAST } from "../forget/fixture.js";
 import { snap, textIn } from "./fixture.js";
 

@@ -1,9 +1,10 @@
 /** A purge that takes a tree out of snapshots is stopped at each of its steps. */
-import { allSnapshots } from "../catalog/fixture.js";
+
 import assert from "node:assert/strict";
 import { globsOf } from "../../../services/read/query/snapshot-scope.js";
 import type { Engine } from "../../../services/replica/wiring/engine.js";
 import { toRemove, toWrite, USUAL } from "../../support/core.js";
+import { allSnapshots } from "../catalog/fixture.js";
 import { atEachStep, type Work } from "../each-step.js";
 import { numbersOf, purge } from "../forget/fixture.js";
 import { assertTidy, textOf } from "../kept.js";

@@ -1,11 +1,9 @@
 /** Snapshots beside retention, forgetting, purges and verification. */
 
-import { permitOf } from "../../../services/admission/shares.js";
-import { setSnapshots, snapshotOf } from "../catalog/fixture.js";
-import { allSnapshots } from "../catalog/fixture.js";
 import assert from "node:assert/strict";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { test } from "node:test";
+import { permitOf } from "../../../services/admission/shares.js";
 import { rewrite } from "../../../services/history/compaction/rewrite.js";
 import { Throttle } from "../../../services/history/packs/throttle.js";
 import { Uncaptured } from "../../../services/history/snapshots/uncaptured.js";
@@ -17,6 +15,7 @@ import { Rng } from "../../locks/leases/rng.js";
 import { type Core, toWrite, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
 import { FIRST_SEED } from "../../support/seed.js";
+import { allSnapshots, setSnapshots, snapshotOf } from "../catalog/fixture.js";
 import { put, retire } from "../cold/fixture.js";
 import { at } from "../deltas/edits.js";
 import { FAST, forgetAtOnce, numbersOf, purge } from "../forget/fixture.js";

@@ -1,6 +1,5 @@
 /** A volume with every kind of file, made once by real replicas. Each case of the matrix begins with a copy of it. */
 
-import { longExcludes } from "../../history/catalog/fixture.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -11,6 +10,7 @@ import { contentPackOf, PACKED_BYTES_MAX } from "../../../services/history/packs
 import { refOf } from "../../../services/history/packs/pack-file.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
+import { longExcludes } from "../../history/catalog/fixture.js";
 import { listOf, noise } from "../../history/packs/fixture.js";
 import type { Cleanup } from "../../support/cleanup.js";
 import { until } from "../../support/eventually.js";
@@ -140,7 +140,10 @@ export class Template {
     }
     this.note("cold/deleted", await client.remove("cold/deleted"), undefined);
     await this.lock(client, LOCKED[0]);
-    await client.snapshots.create(IN_SNAPSHOT.path, IN_SNAPSHOT.name, { skipCapture: true, exclude: longExcludes("x") });
+    await client.snapshots.create(IN_SNAPSHOT.path, IN_SNAPSHOT.name, {
+      skipCapture: true,
+      exclude: longExcludes("x"),
+    });
     await client.applyRetention();
     // Retention has removed the second revision.
     this.revisions.splice(

@@ -1,6 +1,5 @@
 /** Rebuilds of one encrypted volume that has every kind of entry and change. */
 
-import { SnapshotCatalog } from "../../../services/history/catalog/catalog.js";
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -8,6 +7,7 @@ import { open } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { AdminService, type SafefileClient } from "@safefile/client";
+import { SnapshotCatalog } from "../../../services/history/catalog/catalog.js";
 import { setXattr } from "../../../services/volume/native.js";
 import { onDisk } from "../../../services/volume/on-disk.js";
 import { startProgram } from "../../demo/program.js";
@@ -189,7 +189,8 @@ test("--snapshot gives its tree the snapshot's revisions, and all other paths th
 test("a snapshot that was deleted takes an older state only with the --as-of that the refusal prints", async () => {
   const wanted = { snapshot: "deleted-later", path: "bulk" };
   const refusal = await origin.rebuild(wanted).then(() => "", String);
-  const [, asOf] = /was deleted or has expired .* --as-of (\S+) takes the last state/.exec(refusal) ?? assert.fail(refusal);
+  const [, asOf] =
+    /was deleted or has expired .* --as-of (\S+) takes the last state/.exec(refusal) ?? assert.fail(refusal);
   const deleted = await origin.rebuild({ ...wanted, asOf });
   assert.deepEqual(await liveTreeOf(deleted.root), onlyWhere(seen.early, /^bulk/));
 });

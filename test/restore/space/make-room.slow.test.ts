@@ -1,5 +1,5 @@
 /** What `--make-room` drops, and what it never does. The volume only reports little space, so no root is needed. */
-import { allSnapshots } from "../../history/catalog/fixture.js";
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -9,6 +9,7 @@ import type { Role } from "../../../services/model/snapshot.js";
 import type { RestoreRequest } from "../../../services/restore/request.js";
 import { StepExecutor } from "../../../services/restore/run/step-executor.js";
 import { TransactionExecutor } from "../../../services/restore/run/transaction-executor.js";
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import { all } from "../../support/all.js";
 import { type Tamper, World } from "../../support/core.js";
 import { spillFrom } from "../../support/small-spills.js";

@@ -1,5 +1,5 @@
 /** After any mix of work, damage and captures on a tight disk, a restore to the good state destroys and hides nothing. */
-import { allSnapshots } from "../../history/catalog/fixture.js";
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
@@ -8,6 +8,7 @@ import { type FilePath, isWithin } from "../../../services/model/paths/path.js";
 import { alarmFixture, DAY_MS } from "../../capture/alarms/fixture.js";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import { all } from "../../support/all.js";
 import { Cleanup } from "../../support/cleanup.js";
 import type { Core } from "../../support/core.js";

@@ -1,6 +1,5 @@
 /** The MCP tools that create, list and restore snapshots. */
 
-import { fits } from "./bounded-text.js";
 import { randomUUID } from "node:crypto";
 import { isReason, type Snapshot, SnapshotService } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
@@ -10,6 +9,7 @@ import { pair } from "../commands/options.js";
 import { CliError } from "../failure.js";
 import { msOf, timeText } from "../shown.js";
 import { otherAuthors } from "./authors.js";
+import { fits } from "./bounded-text.js";
 import { gitExcludesAt } from "./git.js";
 import { checkExcludes, GLOBS } from "./globs.js";
 import { ITEMS_MAX, Job } from "./job.js";

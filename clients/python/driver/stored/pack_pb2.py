@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from safefile.storage.v1 import storage_pb2 as safefile_dot_storage_dot_v1_dot_storage__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\x1a!safefile/storage/v1/storage.proto\"\x88\x01\n\rPackDirectory\x12\x36\n\x06\x62locks\x18\x01 \x03(\x0b\x32\x1e.safefile.storage.v1.PackBlockR\x06\x62locks\x12%\n\x0e\x63ontent_sha256\x18\x02 \x01(\x0cR\rcontentSha256\x12\x18\n\x07repeats\x18\x03 \x03(\rR\x07repeats\"\xce\x01\n\tPackBlock\x12\x16\n\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n\x06length\x18\x02 \x01(\rR\x06length\x12\x12\n\x04kind\x18\x03 \x01(\rR\x04kind\x12\x16\n\x06sha256\x18\x04 \x01(\x0cR\x06sha256\x12\x1b\n\tfirst_key\x18\x05 \x01(\x0cR\x08\x66irstKey\x12\x19\n\x08last_key\x18\x06 \x01(\x0cR\x07lastKey\x12\x15\n\x06\x64ue_ms\x18\x07 \x01(\x01R\x05\x64ueMs\x12\x16\n\x06parity\x18\x0f \x01(\rR\x06parity\"t\n\nPackedPath\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x38\n\x06ranges\x18\x02 \x03(\x0b\x32 .safefile.storage.v1.PackedRangeR\x06ranges\x12\x18\n\x07periods\x18\x08 \x03(\x03R\x07periods\"\xd1\x01\n\x0bPackedRange\x12\x14\n\x05\x66irst\x18\x01 \x01(\x03R\x05\x66irst\x12\x12\n\x04last\x18\x02 \x01(\x03R\x04last\x12\"\n\rfirst_time_ms\x18\x03 \x01(\x03R\x0b\x66irstTimeMs\x12*\n\x11\x62\x61se_operation_id\x18\x04 \x01(\tR\x0f\x62\x61seOperationId\x12\x1d\n\nis_removed\x18\x05 \x01(\x08R\tisRemoved\x12)\n\x10\x66irst_generation\x18\x06 \x01(\x04R\x0f\x66irstGeneration\"\xc1\x01\n\x0cPackedChange\x12\x16\n\x06record\x18\x01 \x01(\x0cR\x06record\x12\x33\n\x04\x62ody\x18\x02 \x01(\x0b\x32\x1f.safefile.storage.v1.PackedBodyR\x04\x62ody\x12\x44\n\rexternal_body\x18\x03 \x01(\x0b\x32\x1f.safefile.storage.v1.PackedBodyR\x0c\x65xternalBody\x12\x1e\n\ngeneration\x18\x04 \x01(\x04R\ngeneration\"\x93\x02\n\nPackedBody\x12\x16\n\x06pieces\x18\x01 \x03(\rR\x06pieces\x12\x17\n\x07is_lost\x18\x02 \x01(\x08R\x06isLost\x12\x16\n\x06object\x18\x03 \x01(\tR\x06object\x12*\n\x11object_size_bytes\x18\x04 \x01(\x04R\x0fobjectSizeBytes\x12\x37\n\x06lender\x18\x08 \x01(\x0b\x32\x1f.safefile.storage.v1.RevisionIdR\x06lender\x12\x12\n\x04runs\x18\t \x03(\x04R\x04runs\x12\x43\n\x0c\x63ontent_pack\x18\n \x01(\x0b\x32 .safefile.storage.v1.ContentPackR\x0b\x63ontentPack\"\xf9\x01\n\x0b\x43ontentPack\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n\nsize_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x16\n\x06sha256\x18\x03 \x01(\x0cR\x06sha256\x12#\n\rcontent_bytes\x18\x04 \x01(\x04R\x0c\x63ontentBytes\x12\x18\n\x07repeats\x18\x05 \x03(\rR\x07repeats\x12\x1a\n\x06key_id\x18\x06 \x01(\rH\x00R\x05keyId\x88\x01\x01\x12\x1d\n\nwritten_ms\x18\x07 \x01(\x04R\twrittenMs\x12\x1e\n\ngeneration\x18\x08 \x01(\x04R\ngenerationB\t\n\x07_key_idb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\x1a!safefile/storage/v1/storage.proto\"\xaf\x01\n\rPackDirectory\x12\x36\n\x06\x62locks\x18\x01 \x03(\x0b\x32\x1e.safefile.storage.v1.PackBlockR\x06\x62locks\x12%\n\x0e\x63ontent_sha256\x18\x02 \x01(\x0cR\rcontentSha256\x12\x18\n\x07repeats\x18\x03 \x03(\rR\x07repeats\x12%\n\x0erevision_count\x18\x04 \x01(\rR\rrevisionCount\"\xe8\x01\n\tPackBlock\x12\x16\n\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n\x06length\x18\x02 \x01(\rR\x06length\x12\x12\n\x04kind\x18\x03 \x01(\rR\x04kind\x12\x16\n\x06sha256\x18\x04 \x01(\x0cR\x06sha256\x12\x1b\n\tfirst_key\x18\x05 \x01(\x0cR\x08\x66irstKey\x12\x19\n\x08last_key\x18\x06 \x01(\x0cR\x07lastKey\x12\x15\n\x06\x64ue_ms\x18\x07 \x01(\x01R\x05\x64ueMs\x12\x18\n\x07sources\x18\x08 \x03(\x11R\x07sources\x12\x16\n\x06parity\x18\x0f \x01(\rR\x06parity\"t\n\nPackedPath\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x38\n\x06ranges\x18\x02 \x03(\x0b\x32 .safefile.storage.v1.PackedRangeR\x06ranges\x12\x18\n\x07periods\x18\x08 \x03(\x03R\x07periods\"\xd1\x01\n\x0bPackedRange\x12\x14\n\x05\x66irst\x18\x01 \x01(\x03R\x05\x66irst\x12\x12\n\x04last\x18\x02 \x01(\x03R\x04last\x12\"\n\rfirst_time_ms\x18\x03 \x01(\x03R\x0b\x66irstTimeMs\x12*\n\x11\x62\x61se_operation_id\x18\x04 \x01(\tR\x0f\x62\x61seOperationId\x12\x1d\n\nis_removed\x18\x05 \x01(\x08R\tisRemoved\x12)\n\x10\x66irst_generation\x18\x06 \x01(\x04R\x0f\x66irstGeneration\"\xc1\x01\n\x0cPackedChange\x12\x16\n\x06record\x18\x01 \x01(\x0cR\x06record\x12\x33\n\x04\x62ody\x18\x02 \x01(\x0b\x32\x1f.safefile.storage.v1.PackedBodyR\x04\x62ody\x12\x44\n\rexternal_body\x18\x03 \x01(\x0b\x32\x1f.safefile.storage.v1.PackedBodyR\x0c\x65xternalBody\x12\x1e\n\ngeneration\x18\x04 \x01(\x04R\ngeneration\"\x93\x02\n\nPackedBody\x12\x16\n\x06pieces\x18\x01 \x03(\rR\x06pieces\x12\x17\n\x07is_lost\x18\x02 \x01(\x08R\x06isLost\x12\x16\n\x06object\x18\x03 \x01(\tR\x06object\x12*\n\x11object_size_bytes\x18\x04 \x01(\x04R\x0fobjectSizeBytes\x12\x37\n\x06lender\x18\x08 \x01(\x0b\x32\x1f.safefile.storage.v1.RevisionIdR\x06lender\x12\x12\n\x04runs\x18\t \x03(\x04R\x04runs\x12\x43\n\x0c\x63ontent_pack\x18\n \x01(\x0b\x32 .safefile.storage.v1.ContentPackR\x0b\x63ontentPack\"\xf9\x01\n\x0b\x43ontentPack\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n\nsize_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x16\n\x06sha256\x18\x03 \x01(\x0cR\x06sha256\x12#\n\rcontent_bytes\x18\x04 \x01(\x04R\x0c\x63ontentBytes\x12\x18\n\x07repeats\x18\x05 \x03(\rR\x07repeats\x12\x1a\n\x06key_id\x18\x06 \x01(\rH\x00R\x05keyId\x88\x01\x01\x12\x1d\n\nwritten_ms\x18\x07 \x01(\x04R\twrittenMs\x12\x1e\n\ngeneration\x18\x08 \x01(\x04R\ngenerationB\t\n\x07_key_idb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -33,17 +33,17 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'safefile.storage.v1.pack_pb
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_PACKDIRECTORY']._serialized_start=91
-  _globals['_PACKDIRECTORY']._serialized_end=227
-  _globals['_PACKBLOCK']._serialized_start=230
-  _globals['_PACKBLOCK']._serialized_end=436
-  _globals['_PACKEDPATH']._serialized_start=438
-  _globals['_PACKEDPATH']._serialized_end=554
-  _globals['_PACKEDRANGE']._serialized_start=557
-  _globals['_PACKEDRANGE']._serialized_end=766
-  _globals['_PACKEDCHANGE']._serialized_start=769
-  _globals['_PACKEDCHANGE']._serialized_end=962
-  _globals['_PACKEDBODY']._serialized_start=965
-  _globals['_PACKEDBODY']._serialized_end=1240
-  _globals['_CONTENTPACK']._serialized_start=1243
-  _globals['_CONTENTPACK']._serialized_end=1492
+  _globals['_PACKDIRECTORY']._serialized_end=266
+  _globals['_PACKBLOCK']._serialized_start=269
+  _globals['_PACKBLOCK']._serialized_end=501
+  _globals['_PACKEDPATH']._serialized_start=503
+  _globals['_PACKEDPATH']._serialized_end=619
+  _globals['_PACKEDRANGE']._serialized_start=622
+  _globals['_PACKEDRANGE']._serialized_end=831
+  _globals['_PACKEDCHANGE']._serialized_start=834
+  _globals['_PACKEDCHANGE']._serialized_end=1027
+  _globals['_PACKEDBODY']._serialized_start=1030
+  _globals['_PACKEDBODY']._serialized_end=1305
+  _globals['_CONTENTPACK']._serialized_start=1308
+  _globals['_CONTENTPACK']._serialized_end=1557
 # @@protoc_insertion_point(module_scope)

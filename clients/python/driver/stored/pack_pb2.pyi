@@ -8,17 +8,19 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class PackDirectory(_message.Message):
-    __slots__ = ("blocks", "content_sha256", "repeats")
+    __slots__ = ("blocks", "content_sha256", "repeats", "revision_count")
     BLOCKS_FIELD_NUMBER: _ClassVar[int]
     CONTENT_SHA256_FIELD_NUMBER: _ClassVar[int]
     REPEATS_FIELD_NUMBER: _ClassVar[int]
+    REVISION_COUNT_FIELD_NUMBER: _ClassVar[int]
     blocks: _containers.RepeatedCompositeFieldContainer[PackBlock]
     content_sha256: bytes
     repeats: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, blocks: _Optional[_Iterable[_Union[PackBlock, _Mapping]]] = ..., content_sha256: _Optional[bytes] = ..., repeats: _Optional[_Iterable[int]] = ...) -> None: ...
+    revision_count: int
+    def __init__(self, blocks: _Optional[_Iterable[_Union[PackBlock, _Mapping]]] = ..., content_sha256: _Optional[bytes] = ..., repeats: _Optional[_Iterable[int]] = ..., revision_count: _Optional[int] = ...) -> None: ...
 
 class PackBlock(_message.Message):
-    __slots__ = ("offset", "length", "kind", "sha256", "first_key", "last_key", "due_ms", "parity")
+    __slots__ = ("offset", "length", "kind", "sha256", "first_key", "last_key", "due_ms", "sources", "parity")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -26,6 +28,7 @@ class PackBlock(_message.Message):
     FIRST_KEY_FIELD_NUMBER: _ClassVar[int]
     LAST_KEY_FIELD_NUMBER: _ClassVar[int]
     DUE_MS_FIELD_NUMBER: _ClassVar[int]
+    SOURCES_FIELD_NUMBER: _ClassVar[int]
     PARITY_FIELD_NUMBER: _ClassVar[int]
     offset: int
     length: int
@@ -34,8 +37,9 @@ class PackBlock(_message.Message):
     first_key: bytes
     last_key: bytes
     due_ms: float
+    sources: _containers.RepeatedScalarFieldContainer[int]
     parity: int
-    def __init__(self, offset: _Optional[int] = ..., length: _Optional[int] = ..., kind: _Optional[int] = ..., sha256: _Optional[bytes] = ..., first_key: _Optional[bytes] = ..., last_key: _Optional[bytes] = ..., due_ms: _Optional[float] = ..., parity: _Optional[int] = ...) -> None: ...
+    def __init__(self, offset: _Optional[int] = ..., length: _Optional[int] = ..., kind: _Optional[int] = ..., sha256: _Optional[bytes] = ..., first_key: _Optional[bytes] = ..., last_key: _Optional[bytes] = ..., due_ms: _Optional[float] = ..., sources: _Optional[_Iterable[int]] = ..., parity: _Optional[int] = ...) -> None: ...
 
 class PackedPath(_message.Message):
     __slots__ = ("path", "ranges", "periods")

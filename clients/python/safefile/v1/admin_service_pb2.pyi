@@ -30,12 +30,27 @@ class OutageKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     OUTAGE_KIND_REPLICA_SILENT: _ClassVar[OutageKind]
     OUTAGE_KIND_REDIS_UNREACHABLE: _ClassVar[OutageKind]
 
+class PurgeStage(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    PURGE_STAGE_UNSPECIFIED: _ClassVar[PurgeStage]
+    PURGE_STAGE_WAITING: _ClassVar[PurgeStage]
+    PURGE_STAGE_SELECTING: _ClassVar[PurgeStage]
+    PURGE_STAGE_REMOVING: _ClassVar[PurgeStage]
+    PURGE_STAGE_SEARCHING: _ClassVar[PurgeStage]
+    PURGE_STAGE_FINISHING: _ClassVar[PurgeStage]
+
 class EventSeverity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     EVENT_SEVERITY_UNSPECIFIED: _ClassVar[EventSeverity]
     EVENT_SEVERITY_INFO: _ClassVar[EventSeverity]
     EVENT_SEVERITY_WARNING: _ClassVar[EventSeverity]
     EVENT_SEVERITY_ERROR: _ClassVar[EventSeverity]
+
+class AuditCalls(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    AUDIT_CALLS_UNSPECIFIED: _ClassVar[AuditCalls]
+    AUDIT_CALLS_CONTENT_READS: _ClassVar[AuditCalls]
+    AUDIT_CALLS_WITHOUT_LOOKUPS: _ClassVar[AuditCalls]
 REPLICA_STATE_UNSPECIFIED: ReplicaState
 REPLICA_STATE_RECOVERING: ReplicaState
 REPLICA_STATE_SERVING: ReplicaState
@@ -47,10 +62,19 @@ OUTAGE_KIND_UNSPECIFIED: OutageKind
 OUTAGE_KIND_REPLICA_DEAD: OutageKind
 OUTAGE_KIND_REPLICA_SILENT: OutageKind
 OUTAGE_KIND_REDIS_UNREACHABLE: OutageKind
+PURGE_STAGE_UNSPECIFIED: PurgeStage
+PURGE_STAGE_WAITING: PurgeStage
+PURGE_STAGE_SELECTING: PurgeStage
+PURGE_STAGE_REMOVING: PurgeStage
+PURGE_STAGE_SEARCHING: PurgeStage
+PURGE_STAGE_FINISHING: PurgeStage
 EVENT_SEVERITY_UNSPECIFIED: EventSeverity
 EVENT_SEVERITY_INFO: EventSeverity
 EVENT_SEVERITY_WARNING: EventSeverity
 EVENT_SEVERITY_ERROR: EventSeverity
+AUDIT_CALLS_UNSPECIFIED: AuditCalls
+AUDIT_CALLS_CONTENT_READS: AuditCalls
+AUDIT_CALLS_WITHOUT_LOOKUPS: AuditCalls
 
 class GetVersionRequest(_message.Message):
     __slots__ = ()
@@ -73,16 +97,18 @@ class GetVersionResponse(_message.Message):
     def __init__(self, version: _Optional[str] = ..., readable_paths: _Optional[_Iterable[str]] = ..., may_administer: _Optional[bool] = ..., has_mirror: _Optional[bool] = ..., store_inode: _Optional[int] = ..., store_create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class GetReportRequest(_message.Message):
-    __slots__ = ("volume", "window", "include_series", "availability_only")
+    __slots__ = ("volume", "window", "include_series", "availability_only", "purge_progress_id")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     WINDOW_FIELD_NUMBER: _ClassVar[int]
     INCLUDE_SERIES_FIELD_NUMBER: _ClassVar[int]
     AVAILABILITY_ONLY_FIELD_NUMBER: _ClassVar[int]
+    PURGE_PROGRESS_ID_FIELD_NUMBER: _ClassVar[int]
     volume: str
     window: _duration_pb2.Duration
     include_series: bool
     availability_only: bool
-    def __init__(self, volume: _Optional[str] = ..., window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., include_series: _Optional[bool] = ..., availability_only: _Optional[bool] = ...) -> None: ...
+    purge_progress_id: str
+    def __init__(self, volume: _Optional[str] = ..., window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., include_series: _Optional[bool] = ..., availability_only: _Optional[bool] = ..., purge_progress_id: _Optional[str] = ...) -> None: ...
 
 class DurationSummary(_message.Message):
     __slots__ = ("count", "mean_ms", "p50_ms", "p95_ms", "p99_ms", "max_ms")
@@ -313,7 +339,7 @@ class CallerReport(_message.Message):
     def __init__(self, caller: _Optional[str] = ..., work_seconds: _Optional[float] = ..., work_share: _Optional[float] = ..., refusals: _Optional[int] = ..., reasons: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class GetReportResponse(_message.Message):
-    __slots__ = ("snapshot_time", "volume", "replicas", "redis", "incidents_unresolved", "locks_held", "locks_waiting", "restores_active", "window_start_time", "activity", "methods", "kinds", "step", "series", "incidents", "warnings", "availability", "busiest_callers", "refused_callers")
+    __slots__ = ("snapshot_time", "volume", "replicas", "redis", "incidents_unresolved", "locks_held", "locks_waiting", "restores_active", "window_start_time", "activity", "methods", "kinds", "step", "series", "incidents", "warnings", "availability", "busiest_callers", "refused_callers", "purge_progress")
     class IncidentsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -340,6 +366,7 @@ class GetReportResponse(_message.Message):
     AVAILABILITY_FIELD_NUMBER: _ClassVar[int]
     BUSIEST_CALLERS_FIELD_NUMBER: _ClassVar[int]
     REFUSED_CALLERS_FIELD_NUMBER: _ClassVar[int]
+    PURGE_PROGRESS_FIELD_NUMBER: _ClassVar[int]
     snapshot_time: _timestamp_pb2.Timestamp
     volume: VolumeReport
     replicas: _containers.RepeatedCompositeFieldContainer[ReplicaReport]
@@ -359,7 +386,18 @@ class GetReportResponse(_message.Message):
     availability: Availability
     busiest_callers: _containers.RepeatedCompositeFieldContainer[CallerReport]
     refused_callers: _containers.RepeatedCompositeFieldContainer[CallerReport]
-    def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ..., window_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., methods: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., kinds: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., step: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., series: _Optional[_Iterable[_Union[ActivityStep, _Mapping]]] = ..., incidents: _Optional[_Mapping[str, int]] = ..., warnings: _Optional[_Iterable[str]] = ..., availability: _Optional[_Union[Availability, _Mapping]] = ..., busiest_callers: _Optional[_Iterable[_Union[CallerReport, _Mapping]]] = ..., refused_callers: _Optional[_Iterable[_Union[CallerReport, _Mapping]]] = ...) -> None: ...
+    purge_progress: PurgeProgress
+    def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ..., window_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., methods: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., kinds: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., step: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., series: _Optional[_Iterable[_Union[ActivityStep, _Mapping]]] = ..., incidents: _Optional[_Mapping[str, int]] = ..., warnings: _Optional[_Iterable[str]] = ..., availability: _Optional[_Union[Availability, _Mapping]] = ..., busiest_callers: _Optional[_Iterable[_Union[CallerReport, _Mapping]]] = ..., refused_callers: _Optional[_Iterable[_Union[CallerReport, _Mapping]]] = ..., purge_progress: _Optional[_Union[PurgeProgress, _Mapping]] = ...) -> None: ...
+
+class PurgeProgress(_message.Message):
+    __slots__ = ("stage", "revisions_done", "revisions_total")
+    STAGE_FIELD_NUMBER: _ClassVar[int]
+    REVISIONS_DONE_FIELD_NUMBER: _ClassVar[int]
+    REVISIONS_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    stage: PurgeStage
+    revisions_done: int
+    revisions_total: int
+    def __init__(self, stage: _Optional[_Union[PurgeStage, str]] = ..., revisions_done: _Optional[int] = ..., revisions_total: _Optional[int] = ...) -> None: ...
 
 class WatchEventsRequest(_message.Message):
     __slots__ = ("volume", "severity_min", "resume_token", "include_audit")
@@ -428,7 +466,7 @@ class WatchEventsResponse(_message.Message):
     def __init__(self, resume_token: _Optional[str] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., severity: _Optional[_Union[EventSeverity, str]] = ..., message: _Optional[str] = ..., incident: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., replica: _Optional[_Union[ReplicaChange, _Mapping]] = ..., limit: _Optional[_Union[LimitNotice, _Mapping]] = ..., audit: _Optional[_Union[AuditEvent, _Mapping]] = ..., gap: _Optional[_Union[EventGap, _Mapping]] = ..., heartbeat: _Optional[_Union[EventHeartbeat, _Mapping]] = ..., audit_anchor: _Optional[str] = ...) -> None: ...
 
 class ListAuditEventsRequest(_message.Message):
-    __slots__ = ("volume", "path", "identity", "method", "start_time", "end_time", "page_size", "page_token")
+    __slots__ = ("volume", "path", "identity", "method", "start_time", "end_time", "page_size", "page_token", "calls")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     IDENTITY_FIELD_NUMBER: _ClassVar[int]
@@ -437,6 +475,7 @@ class ListAuditEventsRequest(_message.Message):
     END_TIME_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    CALLS_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     identity: str
@@ -445,7 +484,8 @@ class ListAuditEventsRequest(_message.Message):
     end_time: _timestamp_pb2.Timestamp
     page_size: int
     page_token: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., identity: _Optional[str] = ..., method: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    calls: AuditCalls
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., identity: _Optional[str] = ..., method: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., calls: _Optional[_Union[AuditCalls, str]] = ...) -> None: ...
 
 class AuditEvent(_message.Message):
     __slots__ = ("event_id", "event_time", "identity", "peer", "method", "volume", "paths", "path_count", "operation_id", "request_id", "trace_id", "code", "reason", "outcome", "note", "rule", "call_count", "begun", "recovered", "replayed", "lock_id", "dry_run", "possible_read")

@@ -124,9 +124,10 @@ class StartCaptureResponse(_message.Message):
     def __init__(self, capture: _Optional[_Union[Capture, _Mapping]] = ...) -> None: ...
 
 class CaptureProgress(_message.Message):
-    __slots__ = ("state", "counting", "entries_examined", "entries_total", "entries_done", "bytes_total", "bytes_done", "entries_new", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "room", "entries_unsteady", "complete", "incomplete_error")
+    __slots__ = ("state", "counting", "queued", "entries_examined", "entries_total", "entries_done", "bytes_total", "bytes_done", "entries_new", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "room", "entries_unsteady", "complete", "incomplete_error")
     STATE_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
+    QUEUED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -143,6 +144,7 @@ class CaptureProgress(_message.Message):
     INCOMPLETE_ERROR_FIELD_NUMBER: _ClassVar[int]
     state: CaptureState
     counting: bool
+    queued: bool
     entries_examined: int
     entries_total: int
     entries_done: int
@@ -157,7 +159,7 @@ class CaptureProgress(_message.Message):
     entries_unsteady: int
     complete: bool
     incomplete_error: _status_pb2.Status
-    def __init__(self, state: _Optional[_Union[CaptureState, str]] = ..., counting: _Optional[bool] = ..., entries_examined: _Optional[int] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., entries_new: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., entries_unsteady: _Optional[int] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[CaptureState, str]] = ..., counting: _Optional[bool] = ..., queued: _Optional[bool] = ..., entries_examined: _Optional[int] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., entries_new: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., entries_unsteady: _Optional[int] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
 
 class CaptureRoom(_message.Message):
     __slots__ = ("needed_bytes", "free_bytes")
@@ -424,28 +426,36 @@ class DeleteCaptureScheduleResponse(_message.Message):
     def __init__(self, deleted: _Optional[bool] = ...) -> None: ...
 
 class ListCaptureSchedulesRequest(_message.Message):
-    __slots__ = ("volume", "coverage_path", "include_verdict", "comparison_tokens")
+    __slots__ = ("volume", "page_size", "page_token", "path", "coverage_path", "include_verdict", "comparison_tokens")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
     COVERAGE_PATH_FIELD_NUMBER: _ClassVar[int]
     INCLUDE_VERDICT_FIELD_NUMBER: _ClassVar[int]
     COMPARISON_TOKENS_FIELD_NUMBER: _ClassVar[int]
     volume: str
+    page_size: int
+    page_token: str
+    path: str
     coverage_path: str
     include_verdict: bool
     comparison_tokens: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, volume: _Optional[str] = ..., coverage_path: _Optional[str] = ..., include_verdict: _Optional[bool] = ..., comparison_tokens: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, volume: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., path: _Optional[str] = ..., coverage_path: _Optional[str] = ..., include_verdict: _Optional[bool] = ..., comparison_tokens: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListCaptureSchedulesResponse(_message.Message):
-    __slots__ = ("schedules", "coverage", "verdict", "paths_to_compare")
+    __slots__ = ("schedules", "next_page_token", "coverage", "verdict", "paths_to_compare")
     SCHEDULES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     COVERAGE_FIELD_NUMBER: _ClassVar[int]
     VERDICT_FIELD_NUMBER: _ClassVar[int]
     PATHS_TO_COMPARE_FIELD_NUMBER: _ClassVar[int]
     schedules: _containers.RepeatedCompositeFieldContainer[CaptureSchedule]
+    next_page_token: str
     coverage: PathCoverage
     verdict: Verdict
     paths_to_compare: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, schedules: _Optional[_Iterable[_Union[CaptureSchedule, _Mapping]]] = ..., coverage: _Optional[_Union[PathCoverage, _Mapping]] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., paths_to_compare: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, schedules: _Optional[_Iterable[_Union[CaptureSchedule, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., coverage: _Optional[_Union[PathCoverage, _Mapping]] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., paths_to_compare: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CheckExcludesRequest(_message.Message):
     __slots__ = ("volume", "path", "exclude", "expected_patterns")
@@ -502,17 +512,19 @@ class Verdict(_message.Message):
     def __init__(self, level: _Optional[_Union[VerdictLevel, str]] = ..., answer: _Optional[str] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., findings: _Optional[_Iterable[_Union[VerdictFinding, _Mapping]]] = ...) -> None: ...
 
 class VerdictFinding(_message.Message):
-    __slots__ = ("topic", "level", "path", "text", "alarm", "needs_schedule")
+    __slots__ = ("topic", "level", "path", "text", "alarm", "needs_schedule", "closed_alarm_id")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     LEVEL_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     ALARM_FIELD_NUMBER: _ClassVar[int]
     NEEDS_SCHEDULE_FIELD_NUMBER: _ClassVar[int]
+    CLOSED_ALARM_ID_FIELD_NUMBER: _ClassVar[int]
     topic: VerdictTopic
     level: VerdictLevel
     path: str
     text: str
     alarm: _common_pb2.Incident
     needs_schedule: bool
-    def __init__(self, topic: _Optional[_Union[VerdictTopic, str]] = ..., level: _Optional[_Union[VerdictLevel, str]] = ..., path: _Optional[str] = ..., text: _Optional[str] = ..., alarm: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., needs_schedule: _Optional[bool] = ...) -> None: ...
+    closed_alarm_id: str
+    def __init__(self, topic: _Optional[_Union[VerdictTopic, str]] = ..., level: _Optional[_Union[VerdictLevel, str]] = ..., path: _Optional[str] = ..., text: _Optional[str] = ..., alarm: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., needs_schedule: _Optional[bool] = ..., closed_alarm_id: _Optional[str] = ...) -> None: ...

@@ -108,7 +108,7 @@ class CaptureServiceServicer:
 
     def GetCapture(self, request, context):
         """Describes the present state of a capture. RECOVERY_CAPTURE when it is not known. Captures are kept for 30 days, and
-        of a schedule only the last 20.
+        of a schedule only the last 20, or fewer if the volume has more than 1,000 schedules.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -150,8 +150,8 @@ class CaptureServiceServicer:
     def SetCaptureSchedule(self, request, context):
         """Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
         unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
-        `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
-        schedules for other paths.
+        `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has
+        10,000 schedules for other paths.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -165,7 +165,8 @@ class CaptureServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListCaptureSchedules(self, request, context):
-        """Lists the schedules whose trees the caller may read, sorted by path.
+        """Lists the schedules whose trees the caller may read, sorted by path, all at once or in pages. LIMIT_EXCEEDED when an
+        answer without pages, or the `coverage`, does not fit into a message.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

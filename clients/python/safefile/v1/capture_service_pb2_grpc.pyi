@@ -44,7 +44,7 @@ class CaptureServiceStub:
     """
     GetCapture: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.GetCaptureRequest, _capture_service_pb2.GetCaptureResponse]
     """Describes the present state of a capture. RECOVERY_CAPTURE when it is not known. Captures are kept for 30 days, and
-    of a schedule only the last 20.
+    of a schedule only the last 20, or fewer if the volume has more than 1,000 schedules.
     """
     ListCaptures: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.ListCapturesRequest, _capture_service_pb2.ListCapturesResponse]
     """Lists the caller's captures and the scheduled ones of trees that it may read, or all for an administrator; newest
@@ -66,13 +66,15 @@ class CaptureServiceStub:
     SetCaptureSchedule: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.SetCaptureScheduleRequest, _capture_service_pb2.SetCaptureScheduleResponse]
     """Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
     unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
-    `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
-    schedules for other paths.
+    `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has
+    10,000 schedules for other paths.
     """
     DeleteCaptureSchedule: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.DeleteCaptureScheduleRequest, _capture_service_pb2.DeleteCaptureScheduleResponse]
     """Removes the schedule of a path. A capture that runs goes on. Needs `administer`."""
     ListCaptureSchedules: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.ListCaptureSchedulesRequest, _capture_service_pb2.ListCaptureSchedulesResponse]
-    """Lists the schedules whose trees the caller may read, sorted by path."""
+    """Lists the schedules whose trees the caller may read, sorted by path, all at once or in pages. LIMIT_EXCEEDED when an
+    answer without pages, or the `coverage`, does not fit into a message.
+    """
     CheckExcludes: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.CheckExcludesRequest, _capture_service_pb2.CheckExcludesResponse]
     """Tries globs on a tree and its history, and warns of those that match nothing, everything, or less than the same text
     in a .gitignore. Of a large tree it tries the entries nearest the top. Changes nothing. The caller must be allowed to
@@ -95,7 +97,7 @@ class CaptureServiceAsyncStub(CaptureServiceStub):
     """
     GetCapture: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.GetCaptureRequest, _capture_service_pb2.GetCaptureResponse]  # type: ignore[assignment]
     """Describes the present state of a capture. RECOVERY_CAPTURE when it is not known. Captures are kept for 30 days, and
-    of a schedule only the last 20.
+    of a schedule only the last 20, or fewer if the volume has more than 1,000 schedules.
     """
     ListCaptures: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.ListCapturesRequest, _capture_service_pb2.ListCapturesResponse]  # type: ignore[assignment]
     """Lists the caller's captures and the scheduled ones of trees that it may read, or all for an administrator; newest
@@ -117,13 +119,15 @@ class CaptureServiceAsyncStub(CaptureServiceStub):
     SetCaptureSchedule: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.SetCaptureScheduleRequest, _capture_service_pb2.SetCaptureScheduleResponse]  # type: ignore[assignment]
     """Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
     unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
-    `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
-    schedules for other paths.
+    `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has
+    10,000 schedules for other paths.
     """
     DeleteCaptureSchedule: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.DeleteCaptureScheduleRequest, _capture_service_pb2.DeleteCaptureScheduleResponse]  # type: ignore[assignment]
     """Removes the schedule of a path. A capture that runs goes on. Needs `administer`."""
     ListCaptureSchedules: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.ListCaptureSchedulesRequest, _capture_service_pb2.ListCaptureSchedulesResponse]  # type: ignore[assignment]
-    """Lists the schedules whose trees the caller may read, sorted by path."""
+    """Lists the schedules whose trees the caller may read, sorted by path, all at once or in pages. LIMIT_EXCEEDED when an
+    answer without pages, or the `coverage`, does not fit into a message.
+    """
     CheckExcludes: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.CheckExcludesRequest, _capture_service_pb2.CheckExcludesResponse]  # type: ignore[assignment]
     """Tries globs on a tree and its history, and warns of those that match nothing, everything, or less than the same text
     in a .gitignore. Of a large tree it tries the entries nearest the top. Changes nothing. The caller must be allowed to
@@ -155,7 +159,7 @@ class CaptureServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_capture_service_pb2.GetCaptureResponse, _abc.Awaitable[_capture_service_pb2.GetCaptureResponse]]:
         """Describes the present state of a capture. RECOVERY_CAPTURE when it is not known. Captures are kept for 30 days, and
-        of a schedule only the last 20.
+        of a schedule only the last 20, or fewer if the volume has more than 1,000 schedules.
         """
 
     @_abc_1.abstractmethod
@@ -207,8 +211,8 @@ class CaptureServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_capture_service_pb2.SetCaptureScheduleResponse, _abc.Awaitable[_capture_service_pb2.SetCaptureScheduleResponse]]:
         """Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
         unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
-        `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
-        schedules for other paths.
+        `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has
+        10,000 schedules for other paths.
         """
 
     @_abc_1.abstractmethod
@@ -225,7 +229,9 @@ class CaptureServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _capture_service_pb2.ListCaptureSchedulesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_capture_service_pb2.ListCaptureSchedulesResponse, _abc.Awaitable[_capture_service_pb2.ListCaptureSchedulesResponse]]:
-        """Lists the schedules whose trees the caller may read, sorted by path."""
+        """Lists the schedules whose trees the caller may read, sorted by path, all at once or in pages. LIMIT_EXCEEDED when an
+        answer without pages, or the `coverage`, does not fit into a message.
+        """
 
     @_abc_1.abstractmethod
     def CheckExcludes(

@@ -452,7 +452,7 @@ class Incident(_message.Message):
     def __init__(self, incident_id: _Optional[str] = ..., volume: _Optional[str] = ..., kind: _Optional[_Union[IncidentKind, str]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., resolve_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., subject_incarnation: _Optional[str] = ..., operation_id: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., message: _Optional[str] = ..., trace_id: _Optional[str] = ..., alarm: _Optional[_Union[Alarm, _Mapping]] = ...) -> None: ...
 
 class Alarm(_message.Message):
-    __slots__ = ("files", "files_deleted", "files_rewritten", "gone", "capture_id", "snapshot", "snapshot_time", "command", "evidence", "later_snapshot", "restore_path")
+    __slots__ = ("files", "files_deleted", "files_rewritten", "gone", "capture_id", "snapshot", "snapshot_time", "command", "evidence", "later_snapshot", "restore_path", "unsettled")
     FILES_FIELD_NUMBER: _ClassVar[int]
     FILES_DELETED_FIELD_NUMBER: _ClassVar[int]
     FILES_REWRITTEN_FIELD_NUMBER: _ClassVar[int]
@@ -464,6 +464,7 @@ class Alarm(_message.Message):
     EVIDENCE_FIELD_NUMBER: _ClassVar[int]
     LATER_SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     RESTORE_PATH_FIELD_NUMBER: _ClassVar[int]
+    UNSETTLED_FIELD_NUMBER: _ClassVar[int]
     files: int
     files_deleted: int
     files_rewritten: int
@@ -475,7 +476,8 @@ class Alarm(_message.Message):
     evidence: _containers.RepeatedCompositeFieldContainer[AlarmEvidence]
     later_snapshot: str
     restore_path: str
-    def __init__(self, files: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_rewritten: _Optional[int] = ..., gone: _Optional[bool] = ..., capture_id: _Optional[str] = ..., snapshot: _Optional[str] = ..., snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., command: _Optional[str] = ..., evidence: _Optional[_Iterable[_Union[AlarmEvidence, _Mapping]]] = ..., later_snapshot: _Optional[str] = ..., restore_path: _Optional[str] = ...) -> None: ...
+    unsettled: bool
+    def __init__(self, files: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_rewritten: _Optional[int] = ..., gone: _Optional[bool] = ..., capture_id: _Optional[str] = ..., snapshot: _Optional[str] = ..., snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., command: _Optional[str] = ..., evidence: _Optional[_Iterable[_Union[AlarmEvidence, _Mapping]]] = ..., later_snapshot: _Optional[str] = ..., restore_path: _Optional[str] = ..., unsettled: _Optional[bool] = ...) -> None: ...
 
 class AlarmEvidence(_message.Message):
     __slots__ = ("kind", "files", "path", "example", "suffix", "description")

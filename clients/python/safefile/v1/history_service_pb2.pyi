@@ -111,20 +111,22 @@ class ReadPastResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ContentHeader, _Mapping]] = ..., chunk: _Optional[_Union[_common_pb2.ContentChunk, _Mapping]] = ..., trailer: _Optional[_Union[_common_pb2.ContentTrailer, _Mapping]] = ...) -> None: ...
 
 class ListDeletedRequest(_message.Message):
-    __slots__ = ("volume", "path", "recursive", "page_size", "page_token", "summarize")
+    __slots__ = ("volume", "path", "recursive", "page_size", "page_token", "summarize", "within")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     RECURSIVE_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SUMMARIZE_FIELD_NUMBER: _ClassVar[int]
+    WITHIN_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     recursive: bool
     page_size: int
     page_token: str
     summarize: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., recursive: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., summarize: _Optional[bool] = ...) -> None: ...
+    within: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., recursive: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., summarize: _Optional[bool] = ..., within: _Optional[bool] = ...) -> None: ...
 
 class DeletedEntry(_message.Message):
     __slots__ = ("path", "type", "last", "deletion")

@@ -58,6 +58,13 @@ class RemainingReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REMAINING_REASON_SAME_CONTENT: _ClassVar[RemainingReason]
     REMAINING_REASON_SHARED_BYTES: _ClassVar[RemainingReason]
     REMAINING_REASON_SNAPSHOT: _ClassVar[RemainingReason]
+
+class RemainingFileState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    REMAINING_FILE_STATE_UNSPECIFIED: _ClassVar[RemainingFileState]
+    REMAINING_FILE_STATE_MISSING: _ClassVar[RemainingFileState]
+    REMAINING_FILE_STATE_RUINED: _ClassVar[RemainingFileState]
+    REMAINING_FILE_STATE_IN_DOUBT: _ClassVar[RemainingFileState]
 OVERWRITE_POLICY_UNSPECIFIED: OverwritePolicy
 OVERWRITE_POLICY_ALWAYS: OverwritePolicy
 OVERWRITE_POLICY_NEVER: OverwritePolicy
@@ -89,6 +96,10 @@ REMAINING_REASON_IN_USE: RemainingReason
 REMAINING_REASON_SAME_CONTENT: RemainingReason
 REMAINING_REASON_SHARED_BYTES: RemainingReason
 REMAINING_REASON_SNAPSHOT: RemainingReason
+REMAINING_FILE_STATE_UNSPECIFIED: RemainingFileState
+REMAINING_FILE_STATE_MISSING: RemainingFileState
+REMAINING_FILE_STATE_RUINED: RemainingFileState
+REMAINING_FILE_STATE_IN_DOUBT: RemainingFileState
 
 class ListRevisionsRequest(_message.Message):
     __slots__ = ("volume", "path", "page_size", "page_token", "tree", "follow")
@@ -280,7 +291,7 @@ class UndoSelector(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., operation_id: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_only: _Optional[bool] = ..., identity: _Optional[str] = ..., until_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class StartRestoreRequest(_message.Message):
-    __slots__ = ("volume", "path", "tree", "tree_if_directory", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "releasable_lock_ids", "umask", "make_room", "unsaved_paths", "rescue")
+    __slots__ = ("volume", "path", "tree", "tree_if_directory", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "finish_id", "undelete", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "releasable_lock_ids", "umask", "make_room", "unsaved_paths", "rescue")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -297,6 +308,8 @@ class StartRestoreRequest(_message.Message):
     UNDO_FIELD_NUMBER: _ClassVar[int]
     PLAN_ID_FIELD_NUMBER: _ClassVar[int]
     AS_OF_SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    FINISH_ID_FIELD_NUMBER: _ClassVar[int]
+    UNDELETE_FIELD_NUMBER: _ClassVar[int]
     OVERWRITE_POLICY_FIELD_NUMBER: _ClassVar[int]
     INCLUDE_FIELD_NUMBER: _ClassVar[int]
     EXCLUDE_FIELD_NUMBER: _ClassVar[int]
@@ -324,6 +337,8 @@ class StartRestoreRequest(_message.Message):
     undo: UndoSelector
     plan_id: str
     as_of_snapshot: str
+    finish_id: str
+    undelete: bool
     overwrite_policy: OverwritePolicy
     include: _containers.RepeatedScalarFieldContainer[str]
     exclude: _containers.RepeatedScalarFieldContainer[str]
@@ -342,7 +357,7 @@ class StartRestoreRequest(_message.Message):
     make_room: bool
     unsaved_paths: _containers.RepeatedScalarFieldContainer[str]
     rescue: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., tree_if_directory: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., releasable_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ..., rescue: _Optional[bool] = ...) -> None: ...
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., tree_if_directory: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., finish_id: _Optional[str] = ..., undelete: _Optional[bool] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., releasable_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ..., rescue: _Optional[bool] = ...) -> None: ...
 
 class StartRestoreResponse(_message.Message):
     __slots__ = ("restore_id", "restore", "request_id", "trace_id")
@@ -357,7 +372,7 @@ class StartRestoreResponse(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class RestoreProgress(_message.Message):
-    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_replaced", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "waiting_for_lock", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "attributes_not_kept", "modes_widened", "entries_narrowed", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths", "complete", "incomplete_error", "files_processed", "bytes_processed", "room", "contents_dropped", "bytes_dropped", "dropped", "files_possible_work")
+    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_replaced", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "waiting_for_lock", "queued", "counting", "files_left", "files_partial", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "attributes_not_kept", "modes_widened", "entries_narrowed", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths", "complete", "incomplete_error", "files_processed", "bytes_processed", "room", "contents_dropped", "bytes_dropped", "dropped", "files_possible_work")
     STATE_FIELD_NUMBER: _ClassVar[int]
     FILES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     FILES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -370,8 +385,10 @@ class RestoreProgress(_message.Message):
     BYTES_DONE_FIELD_NUMBER: _ClassVar[int]
     CURRENT_PATH_FIELD_NUMBER: _ClassVar[int]
     WAITING_FOR_LOCK_FIELD_NUMBER: _ClassVar[int]
+    QUEUED_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
     FILES_LEFT_FIELD_NUMBER: _ClassVar[int]
+    FILES_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     FILES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
     FILES_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     BYTES_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
@@ -409,8 +426,10 @@ class RestoreProgress(_message.Message):
     bytes_done: int
     current_path: str
     waiting_for_lock: bool
+    queued: bool
     counting: bool
     files_left: int
+    files_partial: int
     files_examined: int
     files_per_second: float
     bytes_per_second: float
@@ -436,7 +455,7 @@ class RestoreProgress(_message.Message):
     bytes_dropped: int
     dropped: _containers.RepeatedCompositeFieldContainer[DroppedContent]
     files_possible_work: int
-    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_replaced: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., waiting_for_lock: _Optional[bool] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ..., entries_narrowed: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., files_processed: _Optional[int] = ..., bytes_processed: _Optional[int] = ..., room: _Optional[_Union[RestoreRoom, _Mapping]] = ..., contents_dropped: _Optional[int] = ..., bytes_dropped: _Optional[int] = ..., dropped: _Optional[_Iterable[_Union[DroppedContent, _Mapping]]] = ..., files_possible_work: _Optional[int] = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_replaced: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., waiting_for_lock: _Optional[bool] = ..., queued: _Optional[bool] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_partial: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ..., entries_narrowed: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., files_processed: _Optional[int] = ..., bytes_processed: _Optional[int] = ..., room: _Optional[_Union[RestoreRoom, _Mapping]] = ..., contents_dropped: _Optional[int] = ..., bytes_dropped: _Optional[int] = ..., dropped: _Optional[_Iterable[_Union[DroppedContent, _Mapping]]] = ..., files_possible_work: _Optional[int] = ...) -> None: ...
 
 class RestoreRoom(_message.Message):
     __slots__ = ("needed_bytes", "free_bytes", "kept_bytes", "fits")
@@ -465,7 +484,7 @@ class DroppedContent(_message.Message):
     def __init__(self, path: _Optional[str] = ..., revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., damaged: _Optional[bool] = ..., etag: _Optional[str] = ...) -> None: ...
 
 class RestoreItem(_message.Message):
-    __slots__ = ("path", "action", "replaces", "revision", "source_revision", "size_bytes", "error", "type", "note", "narrowed", "opened", "unsteady")
+    __slots__ = ("path", "action", "replaces", "revision", "source_revision", "size_bytes", "error", "type", "note", "narrowed", "opened", "partial", "may_be_work", "unsteady")
     PATH_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     REPLACES_FIELD_NUMBER: _ClassVar[int]
@@ -477,6 +496,8 @@ class RestoreItem(_message.Message):
     NOTE_FIELD_NUMBER: _ClassVar[int]
     NARROWED_FIELD_NUMBER: _ClassVar[int]
     OPENED_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
+    MAY_BE_WORK_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_FIELD_NUMBER: _ClassVar[int]
     path: str
     action: RestoreAction
@@ -489,11 +510,13 @@ class RestoreItem(_message.Message):
     note: str
     narrowed: bool
     opened: bool
+    partial: bool
+    may_be_work: bool
     unsteady: bool
-    def __init__(self, path: _Optional[str] = ..., action: _Optional[_Union[RestoreAction, str]] = ..., replaces: _Optional[bool] = ..., revision: _Optional[int] = ..., source_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., note: _Optional[str] = ..., narrowed: _Optional[bool] = ..., opened: _Optional[bool] = ..., unsteady: _Optional[bool] = ...) -> None: ...
+    def __init__(self, path: _Optional[str] = ..., action: _Optional[_Union[RestoreAction, str]] = ..., replaces: _Optional[bool] = ..., revision: _Optional[int] = ..., source_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., note: _Optional[str] = ..., narrowed: _Optional[bool] = ..., opened: _Optional[bool] = ..., partial: _Optional[bool] = ..., may_be_work: _Optional[bool] = ..., unsteady: _Optional[bool] = ...) -> None: ...
 
 class Restore(_message.Message):
-    __slots__ = ("restore_id", "request", "progress", "failures", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "applied_restore_id", "takeovers", "warnings")
+    __slots__ = ("restore_id", "request", "progress", "failures", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "applied_restore_id", "finishable", "finishing_restore_id", "takeovers", "warnings")
     RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
@@ -505,6 +528,8 @@ class Restore(_message.Message):
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
     IDENTITY_FIELD_NUMBER: _ClassVar[int]
     APPLIED_RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
+    FINISHABLE_FIELD_NUMBER: _ClassVar[int]
+    FINISHING_RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
     TAKEOVERS_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     restore_id: str
@@ -518,9 +543,11 @@ class Restore(_message.Message):
     trace_id: str
     identity: str
     applied_restore_id: str
+    finishable: bool
+    finishing_restore_id: str
     takeovers: int
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, restore_id: _Optional[str] = ..., request: _Optional[_Union[StartRestoreRequest, _Mapping]] = ..., progress: _Optional[_Union[RestoreProgress, _Mapping]] = ..., failures: _Optional[_Iterable[_Union[RestoreItem, _Mapping]]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., trace_id: _Optional[str] = ..., identity: _Optional[str] = ..., applied_restore_id: _Optional[str] = ..., takeovers: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, restore_id: _Optional[str] = ..., request: _Optional[_Union[StartRestoreRequest, _Mapping]] = ..., progress: _Optional[_Union[RestoreProgress, _Mapping]] = ..., failures: _Optional[_Iterable[_Union[RestoreItem, _Mapping]]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., trace_id: _Optional[str] = ..., identity: _Optional[str] = ..., applied_restore_id: _Optional[str] = ..., finishable: _Optional[bool] = ..., finishing_restore_id: _Optional[str] = ..., takeovers: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetRestoreRequest(_message.Message):
     __slots__ = ("restore_id",)
@@ -717,7 +744,7 @@ class ApplyRetentionResponse(_message.Message):
     def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., held_back: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., paths_forgotten: _Optional[int] = ..., incomplete: _Optional[str] = ..., parts: _Optional[_Iterable[_Union[_common_pb2.HistoryPart, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PurgeRevisionsRequest(_message.Message):
-    __slots__ = ("volume", "path", "revision", "recursive", "dry_run", "keep_live", "rewrite_snapshots")
+    __slots__ = ("volume", "path", "revision", "recursive", "dry_run", "keep_live", "rewrite_snapshots", "progress_id")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -725,6 +752,7 @@ class PurgeRevisionsRequest(_message.Message):
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     KEEP_LIVE_FIELD_NUMBER: _ClassVar[int]
     REWRITE_SNAPSHOTS_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_ID_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     revision: int
@@ -732,7 +760,8 @@ class PurgeRevisionsRequest(_message.Message):
     dry_run: bool
     keep_live: bool
     rewrite_snapshots: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., recursive: _Optional[bool] = ..., dry_run: _Optional[bool] = ..., keep_live: _Optional[bool] = ..., rewrite_snapshots: _Optional[bool] = ...) -> None: ...
+    progress_id: str
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., recursive: _Optional[bool] = ..., dry_run: _Optional[bool] = ..., keep_live: _Optional[bool] = ..., rewrite_snapshots: _Optional[bool] = ..., progress_id: _Optional[str] = ...) -> None: ...
 
 class RemainingRevision(_message.Message):
     __slots__ = ("path", "revision", "reason", "snapshots", "moved_out")
@@ -932,16 +961,18 @@ class ImportTreeRequest(_message.Message):
     def __init__(self, header: _Optional[_Union[ImportHeader, _Mapping]] = ..., chunk: _Optional[_Union[_common_pb2.ContentChunk, _Mapping]] = ..., trailer: _Optional[_Union[_common_pb2.ContentTrailer, _Mapping]] = ...) -> None: ...
 
 class ImportTreeResponse(_message.Message):
-    __slots__ = ("restore_id", "restore", "request_id", "warnings")
+    __slots__ = ("restore_id", "restore", "request_id", "warnings", "link_warnings")
     RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
     RESTORE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    LINK_WARNINGS_FIELD_NUMBER: _ClassVar[int]
     restore_id: str
     restore: Restore
     request_id: str
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    link_warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ..., link_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RebuildIndexRequest(_message.Message):
     __slots__ = ("volume",)
@@ -964,12 +995,16 @@ class RebuildIndexResponse(_message.Message):
     def __init__(self, paths: _Optional[int] = ..., revisions: _Optional[int] = ..., journals: _Optional[int] = ..., records: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class CloseIncidentRequest(_message.Message):
-    __slots__ = ("volume", "incident_id")
+    __slots__ = ("volume", "incident_id", "dry_run", "accept_files")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     INCIDENT_ID_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    ACCEPT_FILES_FIELD_NUMBER: _ClassVar[int]
     volume: str
     incident_id: str
-    def __init__(self, volume: _Optional[str] = ..., incident_id: _Optional[str] = ...) -> None: ...
+    dry_run: bool
+    accept_files: int
+    def __init__(self, volume: _Optional[str] = ..., incident_id: _Optional[str] = ..., dry_run: _Optional[bool] = ..., accept_files: _Optional[int] = ...) -> None: ...
 
 class CloseIncidentResponse(_message.Message):
     __slots__ = ("incident", "suspects", "remains")
@@ -982,36 +1017,58 @@ class CloseIncidentResponse(_message.Message):
     def __init__(self, incident: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., suspects: _Optional[_Union[SuspectSnapshots, _Mapping]] = ..., remains: _Optional[_Union[AlarmRemains, _Mapping]] = ...) -> None: ...
 
 class AlarmRemains(_message.Message):
-    __slots__ = ("files_differing", "files_damaged", "complete", "expire_time")
+    __slots__ = ("files_differing", "files_damaged", "complete", "expire_time", "count_time", "counting", "files", "accepted", "returned")
     FILES_DIFFERING_FIELD_NUMBER: _ClassVar[int]
     FILES_DAMAGED_FIELD_NUMBER: _ClassVar[int]
     COMPLETE_FIELD_NUMBER: _ClassVar[int]
     EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
+    COUNT_TIME_FIELD_NUMBER: _ClassVar[int]
+    COUNTING_FIELD_NUMBER: _ClassVar[int]
+    FILES_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    RETURNED_FIELD_NUMBER: _ClassVar[int]
     files_differing: int
     files_damaged: int
     complete: bool
     expire_time: _timestamp_pb2.Timestamp
-    def __init__(self, files_differing: _Optional[int] = ..., files_damaged: _Optional[int] = ..., complete: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    count_time: _timestamp_pb2.Timestamp
+    counting: bool
+    files: _containers.RepeatedCompositeFieldContainer[RemainingFile]
+    accepted: bool
+    returned: bool
+    def __init__(self, files_differing: _Optional[int] = ..., files_damaged: _Optional[int] = ..., complete: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., count_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counting: _Optional[bool] = ..., files: _Optional[_Iterable[_Union[RemainingFile, _Mapping]]] = ..., accepted: _Optional[bool] = ..., returned: _Optional[bool] = ...) -> None: ...
+
+class RemainingFile(_message.Message):
+    __slots__ = ("path", "state")
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    state: RemainingFileState
+    def __init__(self, path: _Optional[str] = ..., state: _Optional[_Union[RemainingFileState, str]] = ...) -> None: ...
 
 class ListIncidentsRequest(_message.Message):
-    __slots__ = ("volume", "unresolved_only", "page_size", "page_token")
+    __slots__ = ("volume", "unresolved_only", "page_size", "page_token", "alarm_id")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     UNRESOLVED_ONLY_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    ALARM_ID_FIELD_NUMBER: _ClassVar[int]
     volume: str
     unresolved_only: bool
     page_size: int
     page_token: str
-    def __init__(self, volume: _Optional[str] = ..., unresolved_only: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    alarm_id: str
+    def __init__(self, volume: _Optional[str] = ..., unresolved_only: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., alarm_id: _Optional[str] = ...) -> None: ...
 
 class ListIncidentsResponse(_message.Message):
-    __slots__ = ("incidents", "next_page_token")
+    __slots__ = ("incidents", "next_page_token", "remains")
     INCIDENTS_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    REMAINS_FIELD_NUMBER: _ClassVar[int]
     incidents: _containers.RepeatedCompositeFieldContainer[_common_pb2.Incident]
     next_page_token: str
-    def __init__(self, incidents: _Optional[_Iterable[_Union[_common_pb2.Incident, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+    remains: AlarmRemains
+    def __init__(self, incidents: _Optional[_Iterable[_Union[_common_pb2.Incident, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., remains: _Optional[_Union[AlarmRemains, _Mapping]] = ...) -> None: ...
 
 class Mirror(_message.Message):
     __slots__ = ("url", "shipper_incarnation", "complete_time", "state_time", "lag", "lag_max", "keep", "bytes_pending", "problem", "refused", "expiry_problem")

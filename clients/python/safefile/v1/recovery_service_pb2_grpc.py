@@ -391,7 +391,8 @@ class RecoveryServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def CloseIncident(self, request, context):
-        """Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
+        """Closes an alarm, and counts the files that remain of it. Its good state then expires after 30 days. Until those
+        files are mended or accepted, the tree does not count as safe, and a further call counts them again. Needs
         `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
         incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
         still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.

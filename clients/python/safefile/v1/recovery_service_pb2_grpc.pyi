@@ -143,7 +143,8 @@ class RecoveryServiceStub:
     log.
     """
     CloseIncident: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]
-    """Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
+    """Closes an alarm, and counts the files that remain of it. Its good state then expires after 30 days. Until those
+    files are mended or accepted, the tree does not count as safe, and a further call counts them again. Needs
     `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
     incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
     still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
@@ -264,7 +265,8 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     log.
     """
     CloseIncident: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]  # type: ignore[assignment]
-    """Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
+    """Closes an alarm, and counts the files that remain of it. Its good state then expires after 30 days. Until those
+    files are mended or accepted, the tree does not count as safe, and a further call counts them again. Needs
     `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
     incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
     still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
@@ -538,7 +540,8 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.CloseIncidentRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.CloseIncidentResponse, _abc.Awaitable[_recovery_service_pb2.CloseIncidentResponse]]:
-        """Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
+        """Closes an alarm, and counts the files that remain of it. Its good state then expires after 30 days. Until those
+        files are mended or accepted, the tree does not count as safe, and a further call counts them again. Needs
         `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
         incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
         still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.

@@ -73,7 +73,7 @@ class SnapshotServiceServicer:
         A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
         there.
 
-        Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 1,000 snapshots on the volume;
+        Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 100,000 snapshots on the volume;
         VOLUME_UNAVAILABLE while the changes of a replica cannot be compacted.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

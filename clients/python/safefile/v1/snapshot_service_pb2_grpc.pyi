@@ -45,7 +45,7 @@ class SnapshotServiceStub:
     A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
     there.
 
-    Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 1,000 snapshots on the volume;
+    Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 100,000 snapshots on the volume;
     VOLUME_UNAVAILABLE while the changes of a replica cannot be compacted.
     """
     GetSnapshot: _grpc.UnaryUnaryMultiCallable[_snapshot_service_pb2.GetSnapshotRequest, _snapshot_service_pb2.GetSnapshotResponse]
@@ -79,7 +79,7 @@ class SnapshotServiceAsyncStub(SnapshotServiceStub):
     A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
     there.
 
-    Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 1,000 snapshots on the volume;
+    Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 100,000 snapshots on the volume;
     VOLUME_UNAVAILABLE while the changes of a replica cannot be compacted.
     """
     GetSnapshot: _aio.UnaryUnaryMultiCallable[_snapshot_service_pb2.GetSnapshotRequest, _snapshot_service_pb2.GetSnapshotResponse]  # type: ignore[assignment]
@@ -116,7 +116,7 @@ class SnapshotServiceServicer(metaclass=_abc_1.ABCMeta):
         A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
         there.
 
-        Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 1,000 snapshots on the volume;
+        Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 100,000 snapshots on the volume;
         VOLUME_UNAVAILABLE while the changes of a replica cannot be compacted.
         """
 

@@ -227,9 +227,10 @@ class StartTreeJobResponse(_message.Message):
     def __init__(self, job: _Optional[_Union[TreeJob, _Mapping]] = ...) -> None: ...
 
 class TreeJobProgress(_message.Message):
-    __slots__ = ("state", "counting", "entries_total", "entries_done", "batches_done", "owners_not_kept", "attributes_not_kept", "warnings", "complete", "incomplete_error")
+    __slots__ = ("state", "counting", "queued", "entries_total", "entries_done", "batches_done", "owners_not_kept", "attributes_not_kept", "warnings", "complete", "incomplete_error")
     STATE_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
+    QUEUED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_DONE_FIELD_NUMBER: _ClassVar[int]
     BATCHES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -240,6 +241,7 @@ class TreeJobProgress(_message.Message):
     INCOMPLETE_ERROR_FIELD_NUMBER: _ClassVar[int]
     state: TreeJobState
     counting: bool
+    queued: bool
     entries_total: int
     entries_done: int
     batches_done: int
@@ -248,7 +250,7 @@ class TreeJobProgress(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     complete: bool
     incomplete_error: _status_pb2.Status
-    def __init__(self, state: _Optional[_Union[TreeJobState, str]] = ..., counting: _Optional[bool] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., batches_done: _Optional[int] = ..., owners_not_kept: _Optional[int] = ..., attributes_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[TreeJobState, str]] = ..., counting: _Optional[bool] = ..., queued: _Optional[bool] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., batches_done: _Optional[int] = ..., owners_not_kept: _Optional[int] = ..., attributes_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
 
 class TreeJob(_message.Message):
     __slots__ = ("job_id", "request", "progress", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "takeovers")

@@ -314,7 +314,7 @@ pub struct MutationResult {
     /// the file, `warnings` says why. False for all other calls, and for `validated_only`.
     #[prost(bool, tag="72")]
     pub in_place: bool,
-    /// Set if RollbackFile, UndeleteFile or CopyFile has brought back a revision that has the damage of an open alarm: the
+    /// Set if RollbackFile, UndeleteFile or CopyFile has brought back a revision that an alarm counts as ruined: the
     /// id of that incident. `warnings` says so, too.
     #[prost(string, tag="80")]
     pub alarm_id: ::prost::alloc::string::String,
@@ -485,6 +485,10 @@ pub struct Alarm {
     /// incident. Later damage may lie outside of it.
     #[prost(string, tag="11")]
     pub restore_path: ::prost::alloc::string::String,
+    /// True if the alarm is closed, and the files that remain of it are neither mended nor accepted. Only ListIncidents and
+    /// CloseIncident set it.
+    #[prost(bool, tag="12")]
+    pub unsettled: bool,
 }
 /// One sign of damage, and where it was found.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1064,10 +1068,10 @@ pub enum ErrorReason {
     /// A job has ended without doing all that was asked. No RPC fails so: this is the `incomplete_error` in a job's
     /// progress. FAILED_PRECONDITION, without an outcome: what the job has done stays. The metadata has `job_id`, and as
     /// `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `no_room` (a dry
-    /// run that does not fit), `paths_failed`, `inside_damage` (the point has the damage of an open alarm),
+    /// run that does not fit), `paths_failed`, `inside_damage` (it writes what an alarm counts as ruined),
     /// `paths_left`, `paths_in_doubt` (a rescue took back changes that may be work), `hard_links_not_kept`,
-    /// `link_only` (the snapshot lacks the release of a deployed path), `nothing_selected`. The last six
-    /// apply only to restores, undos and imports.
+    /// `link_only` (the snapshot lacks the release of a deployed path), `parts_missing` (of a deleted directory, with
+    /// `undelete`), `nothing_selected`. The last seven apply only to restores, undos and imports.
     JobIncomplete = 66,
     /// The index in Redis does not answer. Nothing is lost, because it can be rebuilt from the volume. UNAVAILABLE with
     /// RetryInfo. Repeat with the same request_id.
@@ -1252,6 +1256,9 @@ pub struct GetReportRequest {
     /// Returns only `snapshot_time` and `availability`, and so counts neither history nor locks.
     #[prost(bool, tag="4")]
     pub availability_only: bool,
+    /// Returns only `snapshot_time` and `purge_progress`, for the purge that has this `progress_id`.
+    #[prost(string, tag="10")]
+    pub purge_progress_id: ::prost::alloc::string::String,
 }
 /// How long something took. All times are zero when `count` is. Percentiles are within 5 % of the measured value.
 #[derive(Clone, Copy, PartialEq, ::prost::Message)]
@@ -1616,6 +1623,22 @@ pub struct GetReportResponse {
     /// The callers with the most refusals, likewise.
     #[prost(message, repeated, tag="19")]
     pub refused_callers: ::prost::alloc::vec::Vec<CallerReport>,
+    /// Only for `purge_progress_id`. Unset if the replica that answers runs no such purge.
+    #[prost(message, optional, tag="30")]
+    pub purge_progress: ::core::option::Option<PurgeProgress>,
+}
+/// How far a purge has come.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PurgeProgress {
+    /// The stage.
+    #[prost(enumeration="PurgeStage", tag="1")]
+    pub stage: i32,
+    /// The revisions that this stage has dealt with.
+    #[prost(int64, tag="2")]
+    pub revisions_done: i64,
+    /// The revisions that it has to deal with. Zero if that is not known.
+    #[prost(int64, tag="3")]
+    pub revisions_total: i64,
 }
 /// The events to watch.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1727,8 +1750,8 @@ pub struct ListAuditEventsRequest {
     /// or of a deploy. See `AuditEvent.possible_read`. Empty means all.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
-    /// Lists only events of this caller. A name without its kind, as "ron" for "token:ron", matches each kind. Empty means
-    /// all.
+    /// Lists only events of this caller. A name without its kind, as "ron" for "token:ron", matches each kind, and
+    /// "anonymous" also matches callers without a name. Empty means all.
     #[prost(string, tag="3")]
     pub identity: ::prost::alloc::string::String,
     /// Lists only calls of this RPC, for example "FileOpsService/WriteFile" or "WriteFile". Empty means all.
@@ -1748,6 +1771,9 @@ pub struct ListAuditEventsRequest {
     /// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
     #[prost(string, tag="8")]
     pub page_token: ::prost::alloc::string::String,
+    /// Lists only calls of this kind. Unset means all.
+    #[prost(enumeration="AuditCalls", tag="9")]
+    pub calls: i32,
 }
 /// A call that was carried out or refused.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2002,6 +2028,52 @@ impl OutageKind {
         }
     }
 }
+/// What a purge does now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum PurgeStage {
+    /// Never sent.
+    Unspecified = 0,
+    /// It waits until the latest changes of all replicas are packed, or for other work on the history. That happens first,
+    /// and again after the removal.
+    Waiting = 1,
+    /// It collects the revisions of its path.
+    Selecting = 2,
+    /// It rewrites the packs that have them.
+    Removing = 3,
+    /// It searches the records of all packs for copies.
+    Searching = 4,
+    /// It takes the names out of jobs, and makes its answer.
+    Finishing = 5,
+}
+impl PurgeStage {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "PURGE_STAGE_UNSPECIFIED",
+            Self::Waiting => "PURGE_STAGE_WAITING",
+            Self::Selecting => "PURGE_STAGE_SELECTING",
+            Self::Removing => "PURGE_STAGE_REMOVING",
+            Self::Searching => "PURGE_STAGE_SEARCHING",
+            Self::Finishing => "PURGE_STAGE_FINISHING",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PURGE_STAGE_UNSPECIFIED" => Some(Self::Unspecified),
+            "PURGE_STAGE_WAITING" => Some(Self::Waiting),
+            "PURGE_STAGE_SELECTING" => Some(Self::Selecting),
+            "PURGE_STAGE_REMOVING" => Some(Self::Removing),
+            "PURGE_STAGE_SEARCHING" => Some(Self::Searching),
+            "PURGE_STAGE_FINISHING" => Some(Self::Finishing),
+            _ => None,
+        }
+    }
+}
 /// How soon an event needs attention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -2035,6 +2107,40 @@ impl EventSeverity {
             "EVENT_SEVERITY_INFO" => Some(Self::Info),
             "EVENT_SEVERITY_WARNING" => Some(Self::Warning),
             "EVENT_SEVERITY_ERROR" => Some(Self::Error),
+            _ => None,
+        }
+    }
+}
+/// A kind of calls in the audit trail. An event that only counts calls of unknown RPCs is of every kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum AuditCalls {
+    /// All calls.
+    Unspecified = 0,
+    /// The calls of RPCs that can return or copy the contents of files.
+    ContentReads = 1,
+    /// All but the calls of RPCs that change nothing and return no content, such as listings and reports. Those that were
+    /// refused for their credentials or rights stay.
+    WithoutLookups = 2,
+}
+impl AuditCalls {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "AUDIT_CALLS_UNSPECIFIED",
+            Self::ContentReads => "AUDIT_CALLS_CONTENT_READS",
+            Self::WithoutLookups => "AUDIT_CALLS_WITHOUT_LOOKUPS",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "AUDIT_CALLS_UNSPECIFIED" => Some(Self::Unspecified),
+            "AUDIT_CALLS_CONTENT_READS" => Some(Self::ContentReads),
+            "AUDIT_CALLS_WITHOUT_LOOKUPS" => Some(Self::WithoutLookups),
             _ => None,
         }
     }
@@ -2076,6 +2182,10 @@ pub struct CaptureProgress {
     /// True while it compares the tree with the history, before it stores anything. The totals are not known until then.
     #[prost(bool, tag="2")]
     pub counting: bool,
+    /// True while the job waits for its turn, because its replica or its caller runs as many jobs of this kind as it may.
+    /// The state is RUNNING meanwhile, and the job can be cancelled.
+    #[prost(bool, tag="80")]
+    pub queued: bool,
     /// Entries that it has compared.
     #[prost(int64, tag="3")]
     pub entries_examined: i64,
@@ -2333,7 +2443,8 @@ pub struct StatusSummary {
     /// True when nothing is at the path. Such a tree is not protected, also if its history has the deletion.
     #[prost(bool, tag="20")]
     pub gone: bool,
-    /// The excludes of schedules that the comparison has used besides those of the request.
+    /// The excludes of schedules that the comparison has used besides those of the request. Those beyond 1 MiB are
+    /// abbreviated as one entry, `sha256://HEX`.
     #[prost(string, repeated, tag="21")]
     pub stored_exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// How many of the changed entries are `unsteady`.
@@ -2452,8 +2563,8 @@ pub struct SetCaptureScheduleRequest {
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
     /// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore does not count.
-    /// Captures, snapshots and GetStatus of the tree use them, too. They are added to the schedule's excludes. An earlier
-    /// entry goes only if these have all of its patterns.
+    /// Captures, snapshots and GetStatus of the tree use them, too. Empty keeps the schedule's excludes. Others take
+    /// their place: INVALID_ARGUMENT without `replace` if they lack one of its patterns.
     #[prost(string, repeated, tag="3")]
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The time from the start of one capture to the start of the next: from 1 second to 7 days. Unset keeps the
@@ -2461,7 +2572,7 @@ pub struct SetCaptureScheduleRequest {
     #[prost(message, optional, tag="4")]
     pub interval: ::core::option::Option<::prost_types::Duration>,
     /// Keeps captures as snapshots. A rule that is 0 keeps the schedule's count. A schedule without any rule makes no
-    /// snapshots, and leaves earlier ones alone. All schedules together may keep 500.
+    /// snapshots, and leaves earlier ones alone. All schedules together may keep 100,000.
     #[prost(message, optional, tag="5")]
     pub keep: ::core::option::Option<RestorePoints>,
     /// Keeps nothing of the path's schedule, as if this one were new. This removes excludes or a rule of `keep`. Without it,
@@ -2499,6 +2610,16 @@ pub struct ListCaptureSchedulesRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
     pub volume: ::prost::alloc::string::String,
+    /// The most schedules to return, up to 1,000; more is treated as 1,000. Zero means all. Negative is INVALID_ARGUMENT.
+    /// A caller that wants only the `coverage` or the `verdict` sends 1.
+    #[prost(int32, tag="2")]
+    pub page_size: i32,
+    /// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
+    #[prost(string, tag="3")]
+    pub page_token: ::prost::alloc::string::String,
+    /// Lists only the schedules at, above and below this path. Empty lists all.
+    #[prost(string, tag="4")]
+    pub path: ::prost::alloc::string::String,
     /// Also asks for the `coverage` of this path. Empty is the whole volume.
     #[prost(string, optional, tag="30")]
     pub coverage_path: ::core::option::Option<::prost::alloc::string::String>,
@@ -2516,6 +2637,9 @@ pub struct ListCaptureSchedulesResponse {
     /// The schedules, sorted by path.
     #[prost(message, repeated, tag="1")]
     pub schedules: ::prost::alloc::vec::Vec<CaptureSchedule>,
+    /// The `page_token` for the next page. Empty means that this was the last page.
+    #[prost(string, tag="2")]
+    pub next_page_token: ::prost::alloc::string::String,
     /// Set with `coverage_path`.
     #[prost(message, optional, tag="30")]
     pub coverage: ::core::option::Option<PathCoverage>,
@@ -2621,6 +2745,9 @@ pub struct VerdictFinding {
     /// True if the caller should store a schedule.
     #[prost(bool, tag="6")]
     pub needs_schedule: bool,
+    /// The id of the closed alarm whose remaining files this is about, if the caller may see it.
+    #[prost(string, tag="7")]
+    pub closed_alarm_id: ::prost::alloc::string::String,
 }
 /// How far a capture has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -2824,7 +2951,7 @@ pub enum VerdictTopic {
     Mirror = 7,
     /// Open incidents that no other finding has.
     Incidents = 8,
-    /// Open alarms.
+    /// Open alarms, and closed ones whose remaining files are neither mended nor accepted.
     Alarms = 9,
 }
 impl VerdictTopic {
@@ -3950,6 +4077,10 @@ pub struct ListDeletedRequest {
     /// Asks for `summary` in place of a page. The call reads the whole tree. INVALID_ARGUMENT when the path exists.
     #[prost(bool, tag="30")]
     pub summarize: bool,
+    /// With `summarize`: the path may be a directory that exists. The summary is then about the newest deletion in it
+    /// whose paths are still gone. Restore its time with the policy NEVER.
+    #[prost(bool, tag="31")]
+    pub within: bool,
 }
 /// A path that is gone.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4198,14 +4329,14 @@ pub struct DeletionSummary {
     #[prost(int64, tag="3")]
     pub files_deleted_earlier: i64,
     /// Set if captures may have split the deletion, so that `restore_time` gives only its last part. To add the rest,
-    /// restore each of these times in this order, with the policy NEVER. At most five.
+    /// restore each of these times in this order, with the policy NEVER. At most five. A restore with `undelete` keeps them.
     #[prost(message, repeated, tag="4")]
     pub earlier_times: ::prost::alloc::vec::Vec<::prost_types::Timestamp>,
-    /// Set if the last content of `file` has the damage of an open alarm: the last revision before that damage, which is
+    /// Set if the last content of `file` has the damage of an unsettled alarm: the last revision before that damage, which is
     /// the one that UndeleteFile brings back.
     #[prost(int64, tag="20")]
     pub sound_revision: i64,
-    /// Set if `restore_time` lies inside the damage of an open alarm: the name of its good state. A restore from it with
+    /// Set if `restore_time` lies inside the damage of an unsettled alarm: the name of its good state. A restore from it with
     /// `rescue` brings the directory back as it was before the damage.
     #[prost(string, tag="21")]
     pub good_snapshot: ::prost::alloc::string::String,
@@ -4978,7 +5109,7 @@ pub struct UndeleteFileRequest {
     /// Options of the change. Unset means the defaults of MutationOptions.
     #[prost(message, optional, tag="3")]
     pub options: ::core::option::Option<MutationOptions>,
-    /// The revision to bring back. Zero means the newest one with content. If that has the damage of an open alarm, it means
+    /// The revision to bring back. Zero means the newest one with content. If that has the damage of an alarm, it means
     /// the last one before the damage, and `warnings` says so. Negative is INVALID_ARGUMENT.
     #[prost(int64, tag="4")]
     pub revision: i64,
@@ -5073,6 +5204,11 @@ pub struct StartRestoreRequest {
     /// rights for a tree. For tools that get the path from a person.
     #[prost(bool, tag="70")]
     pub tree_if_directory: bool,
+    /// Says that the job is to bring back the deleted directory `path` as a whole. If captures have split its deletion, and
+    /// `as_of_time` lacks the earlier parts, the job is not `complete`, and `finish_id` adds them. This costs one more scan
+    /// of the directory's history. It has no effect on a path that exists, or with another kind of point.
+    #[prost(bool, tag="94")]
+    pub undelete: bool,
     /// What to do with existing files. Unset means ALWAYS.
     #[prost(enumeration="OverwritePolicy", tag="6")]
     pub overwrite_policy: i32,
@@ -5160,7 +5296,7 @@ pub struct StartRestoreRequest {
     #[prost(bool, tag="80")]
     pub rescue: bool,
     /// The point to go back to. INVALID_ARGUMENT when it is not set.
-    #[prost(oneof="start_restore_request::Point", tags="4, 5, 16, 17, 20")]
+    #[prost(oneof="start_restore_request::Point", tags="4, 5, 16, 17, 20, 93")]
     pub point: ::core::option::Option<start_restore_request::Point>,
 }
 /// Nested message and enum types in `StartRestoreRequest`.
@@ -5192,6 +5328,11 @@ pub mod start_restore_request {
         /// could not capture.
         #[prost(string, tag="20")]
         AsOfSnapshot(::prost::alloc::string::String),
+        /// The id of a job that is `finishable`. The new job takes up what that one has left: it plans the same request anew,
+        /// or adds the next part of a deleted directory. It has `make_room` only as a dry run. Beside this, only `volume`,
+        /// `request_id`, the locks, `umask` and `dry_run` may be set. RECOVERY_RESTORE when nothing is left to take up.
+        #[prost(string, tag="93")]
+        FinishId(::prost::alloc::string::String),
     }
 }
 /// The new restore.
@@ -5250,12 +5391,19 @@ pub struct RestoreProgress {
     /// caller holds, or the tree. ListLocks names the holder.
     #[prost(bool, tag="92")]
     pub waiting_for_lock: bool,
+    /// True while the job waits for its turn, because its replica or its caller runs as many jobs of this kind as it may.
+    /// The state is RUNNING meanwhile, and the job can be cancelled.
+    #[prost(bool, tag="80")]
+    pub queued: bool,
     /// True while the restore selects its files.
     #[prost(bool, tag="11")]
     pub counting: bool,
     /// How many files were left alone: see RESTORE_ACTION_LEFT.
     #[prost(int64, tag="12")]
     pub files_left: i64,
+    /// How many files an undo has taken back only in part: see `RestoreItem.partial`.
+    #[prost(int64, tag="93")]
+    pub files_partial: i64,
     /// How many paths were looked at while `counting`.
     #[prost(int64, tag="13")]
     pub files_examined: i64,
@@ -5413,6 +5561,13 @@ pub struct RestoreItem {
     /// The directory existed, and the job has opened it to more users.
     #[prost(bool, tag="71")]
     pub opened: bool,
+    /// An undo has taken back only the newest changes of the path. Older ones lie below a change of somebody else, which
+    /// `note` names. The job is then not `complete`.
+    #[prost(bool, tag="93")]
+    pub partial: bool,
+    /// With RESTORED, in a rescue: the change that was taken back may be work. `note` says why.
+    #[prost(bool, tag="120")]
+    pub may_be_work: bool,
     /// True when the revision that it gets is unsteady, as Revision describes it. `note` says so, too.
     #[prost(bool, tag="40")]
     pub unsteady: bool,
@@ -5454,6 +5609,12 @@ pub struct Restore {
     /// after it has SUCCEEDED, StartRestore refuses the plan with RECOVERY_RESTORE.
     #[prost(string, tag="91")]
     pub applied_restore_id: ::prost::alloc::string::String,
+    /// True when the job has ended with work left, which StartRestore can take up by `finish_id`.
+    #[prost(bool, tag="93")]
+    pub finishable: bool,
+    /// The later job that has taken up that work. It says what is left now, and this job is no longer `finishable`.
+    #[prost(string, tag="94")]
+    pub finishing_restore_id: ::prost::alloc::string::String,
     /// How often it was interrupted and taken over.
     #[prost(int32, tag="11")]
     pub takeovers: i32,
@@ -5771,6 +5932,10 @@ pub struct PurgeRevisionsRequest {
     /// and the good states of alarms. Those snapshots keep all else. It needs the right to delete each of them.
     #[prost(bool, tag="7")]
     pub rewrite_snapshots: bool,
+    /// An id of the caller's choice, in the form of a request id. While the purge runs, GetReport at the same replica
+    /// gives its progress for that id. Empty for none.
+    #[prost(string, tag="8")]
+    pub progress_id: ::prost::alloc::string::String,
 }
 /// A revision that a purge has left, and that was named or holds purged content.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6097,6 +6262,9 @@ pub struct ImportTreeResponse {
     /// What of the archive is not imported, for people. After 100, the last one counts the rest.
     #[prost(string, repeated, tag="4")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The same for the symbolic links that lead out of the imported tree. They are imported as they are.
+    #[prost(string, repeated, tag="5")]
+    pub link_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The volume whose index to rebuild.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6133,6 +6301,13 @@ pub struct CloseIncidentRequest {
     /// The id of the incident.
     #[prost(string, tag="2")]
     pub incident_id: ::prost::alloc::string::String,
+    /// Only counts the remaining files, and closes nothing. An alarm whose lost files are all back still ends by itself.
+    #[prost(bool, tag="3")]
+    pub dry_run: bool,
+    /// Accepts the remaining files as they are, if the count of this call finds no more than this. Give the
+    /// `files_damaged` that a person has seen. Unset accepts none. Negative is INVALID_ARGUMENT.
+    #[prost(int64, optional, tag="4")]
+    pub accept_files: ::core::option::Option<i64>,
 }
 /// The alarm that was closed.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -6143,12 +6318,13 @@ pub struct CloseIncidentResponse {
     /// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored.
     #[prost(message, optional, tag="30")]
     pub suspects: ::core::option::Option<SuspectSnapshots>,
-    /// How the tree differs from the good state. Unset if this call has not closed an alarm.
+    /// How the tree differs from the good state. Unset for another incident, and once the good state is gone. The call
+    /// waits five seconds for the count. If `counting` is set, ask ListIncidents with `alarm_id` until it is not.
     #[prost(message, optional, tag="40")]
     pub remains: ::core::option::Option<AlarmRemains>,
 }
-/// What a tree was like when its alarm was closed. Only files and links that the caller may read are counted.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+/// The files and links that remain of an alarm, by its last count. A count is a job without a time limit.
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AlarmRemains {
     /// How many files are new, changed or missing since the good state.
     #[prost(int64, tag="1")]
@@ -6156,12 +6332,37 @@ pub struct AlarmRemains {
     /// How many of them seem damaged, or are in doubt. A restore with `rescue` mends or names them.
     #[prost(int64, tag="2")]
     pub files_damaged: i64,
-    /// False if the comparison has failed, or has not ended within ten seconds. The counts are then lower bounds.
+    /// False if the comparison has failed, or none has ended yet. The counts are then lower bounds.
     #[prost(bool, tag="3")]
     pub complete: bool,
-    /// When the snapshot of the good state expires.
+    /// When the snapshot of the good state expires. Unset while the alarm is open.
     #[prost(message, optional, tag="4")]
     pub expire_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// When the count began. Unset if none has ended yet.
+    #[prost(message, optional, tag="5")]
+    pub count_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// True while a newer count is under way.
+    #[prost(bool, tag="6")]
+    pub counting: bool,
+    /// Up to 1,000 of `files_damaged`, without those that the caller may not read. The dry run of a rescue lists all.
+    #[prost(message, repeated, tag="7")]
+    pub files: ::prost::alloc::vec::Vec<RemainingFile>,
+    /// True if an administrator has accepted the remaining files.
+    #[prost(bool, tag="8")]
+    pub accepted: bool,
+    /// True if the alarm has ended by itself, because its lost files came back.
+    #[prost(bool, tag="9")]
+    pub returned: bool,
+}
+/// A file that a rescue would mend or name.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemainingFile {
+    /// Its path.
+    #[prost(string, tag="1")]
+    pub path: ::prost::alloc::string::String,
+    /// What is wrong with it.
+    #[prost(enumeration="RemainingFileState", tag="2")]
+    pub state: i32,
 }
 /// The incidents to list.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6179,6 +6380,9 @@ pub struct ListIncidentsRequest {
     /// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
     #[prost(string, tag="4")]
     pub page_token: ::prost::alloc::string::String,
+    /// Lists only the alarm with this id, open or closed, and its `remains`. The other fields then have no effect.
+    #[prost(string, tag="5")]
+    pub alarm_id: ::prost::alloc::string::String,
 }
 /// One page of incidents.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -6189,6 +6393,9 @@ pub struct ListIncidentsResponse {
     /// The `page_token` for the next page. Empty means that this was the last page.
     #[prost(string, tag="2")]
     pub next_page_token: ::prost::alloc::string::String,
+    /// With `alarm_id`: the files that remain of that alarm. Unset once its good state is gone.
+    #[prost(message, optional, tag="3")]
+    pub remains: ::core::option::Option<AlarmRemains>,
 }
 /// The state of the mirror.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6411,7 +6618,7 @@ pub enum RestoreState {
     /// It has ended, and no file has failed. Only `complete` in the progress says that all was done.
     Succeeded = 3,
     /// It has ended. Some files are restored; others failed, or an undo has left them alone, and they are as they were.
-    /// The items say which.
+    /// An undo may also have taken back only a part of a file's changes. The items say which.
     PartiallyFailed = 4,
     /// It ended early, for the reason in `error`. Files that it had not reached are as they were.
     Failed = 5,
@@ -6458,7 +6665,7 @@ pub enum RestoreAction {
     Restored = 1,
     /// The file was right already. Beyond the first 10,000 such files, a job that is no dry run may only count them.
     Unchanged = 2,
-    /// The file was left as it was, because of the policy.
+    /// The file was left as it was, because of the policy. In a rescue: it differs from the good state, and counts as work.
     Kept = 3,
     /// The file was deleted, because it did not exist at the point.
     Deleted = 4,
@@ -6588,6 +6795,43 @@ impl RemainingReason {
         }
     }
 }
+/// What is wrong with a file that remains of an alarm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum RemainingFileState {
+    /// Never sent.
+    Unspecified = 0,
+    /// Another program has deleted it.
+    Missing = 1,
+    /// It shows damage, or is a ruined copy of another file.
+    Ruined = 2,
+    /// Its change may be work or damage.
+    InDoubt = 3,
+}
+impl RemainingFileState {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "REMAINING_FILE_STATE_UNSPECIFIED",
+            Self::Missing => "REMAINING_FILE_STATE_MISSING",
+            Self::Ruined => "REMAINING_FILE_STATE_RUINED",
+            Self::InDoubt => "REMAINING_FILE_STATE_IN_DOUBT",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "REMAINING_FILE_STATE_UNSPECIFIED" => Some(Self::Unspecified),
+            "REMAINING_FILE_STATE_MISSING" => Some(Self::Missing),
+            "REMAINING_FILE_STATE_RUINED" => Some(Self::Ruined),
+            "REMAINING_FILE_STATE_IN_DOUBT" => Some(Self::InDoubt),
+            _ => None,
+        }
+    }
+}
 /// A named state of a tree.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Snapshot {
@@ -6631,8 +6875,8 @@ pub struct Snapshot {
     /// How many files its capture has stored as unsteady revisions, as Revision describes them.
     #[prost(int64, tag="40")]
     pub unsteady_count: i64,
-    /// True if it may hold the damage of an alarm: it was made after the alarm's good state, and before the alarm was
-    /// closed. The mark outlasts the alarm.
+    /// True if it holds a content that an alarm counts as ruined, or could not be judged within five seconds. Missing files
+    /// alone do not count. The mark outlasts the alarm.
     #[prost(bool, tag="30")]
     pub suspect: bool,
     /// The time of the files that it holds. For a snapshot that was made when a capture found losses, such as a good state,
@@ -7190,6 +7434,10 @@ pub struct TreeJobProgress {
     /// True until it has walked the tree. It changes nothing before that, and the total is not known.
     #[prost(bool, tag="2")]
     pub counting: bool,
+    /// True while the job waits for its turn, because its replica or its caller runs as many jobs of this kind as it may.
+    /// The state is RUNNING meanwhile, and the job can be cancelled.
+    #[prost(bool, tag="80")]
+    pub queued: bool,
     /// The entries to move, delete or copy.
     #[prost(int64, tag="3")]
     pub entries_total: i64,

@@ -31,7 +31,9 @@ type PackDirectory struct {
 	// In a content pack: SHA-256 of its content. Empty if it has the literal bytes of a delta.
 	ContentSha256 []byte `protobuf:"bytes,2,opt,name=content_sha256,json=contentSha256,proto3" json:"content_sha256,omitempty"`
 	// In a content pack: as in ContentPack.
-	Repeats       []uint32 `protobuf:"varint,3,rep,packed,name=repeats,proto3" json:"repeats,omitempty"`
+	Repeats []uint32 `protobuf:"varint,3,rep,packed,name=repeats,proto3" json:"repeats,omitempty"`
+	// How many revisions the pack has. Zero in older packs, whose blocks have no `sources`.
+	RevisionCount uint32 `protobuf:"varint,4,opt,name=revision_count,json=revisionCount,proto3" json:"revision_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -87,6 +89,13 @@ func (x *PackDirectory) GetRepeats() []uint32 {
 	return nil
 }
 
+func (x *PackDirectory) GetRevisionCount() uint32 {
+	if x != nil {
+		return x.RevisionCount
+	}
+	return 0
+}
+
 // Where a block is, and its digest.
 type PackBlock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -105,6 +114,9 @@ type PackBlock struct {
 	LastKey []byte `protobuf:"bytes,6,opt,name=last_key,json=lastKey,proto3" json:"last_key,omitempty"`
 	// In a head table: the earliest time at which one of its entries is due, in milliseconds since the Unix epoch.
 	DueMs float64 `protobuf:"fixed64,7,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	// For a block of revisions: the numbers of the blocks of contents in which its revisions have bytes of their own, and
+	// -1 if any has such bytes in an object or a content pack.
+	Sources []int32 `protobuf:"zigzag32,8,rep,packed,name=sources,proto3" json:"sources,omitempty"`
 	// The number of the block of parity that can make this one again. Zero for none.
 	Parity        uint32 `protobuf:"varint,15,opt,name=parity,proto3" json:"parity,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -188,6 +200,13 @@ func (x *PackBlock) GetDueMs() float64 {
 		return x.DueMs
 	}
 	return 0
+}
+
+func (x *PackBlock) GetSources() []int32 {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
 }
 
 func (x *PackBlock) GetParity() uint32 {
@@ -641,11 +660,12 @@ var File_safefile_storage_v1_pack_proto protoreflect.FileDescriptor
 
 const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\n" +
-	"\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\x1a!safefile/storage/v1/storage.proto\"\x88\x01\n" +
+	"\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\x1a!safefile/storage/v1/storage.proto\"\xaf\x01\n" +
 	"\rPackDirectory\x126\n" +
 	"\x06blocks\x18\x01 \x03(\v2\x1e.safefile.storage.v1.PackBlockR\x06blocks\x12%\n" +
 	"\x0econtent_sha256\x18\x02 \x01(\fR\rcontentSha256\x12\x18\n" +
-	"\arepeats\x18\x03 \x03(\rR\arepeats\"\xce\x01\n" +
+	"\arepeats\x18\x03 \x03(\rR\arepeats\x12%\n" +
+	"\x0erevision_count\x18\x04 \x01(\rR\rrevisionCount\"\xe8\x01\n" +
 	"\tPackBlock\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12\x12\n" +
@@ -653,7 +673,8 @@ const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\x06sha256\x18\x04 \x01(\fR\x06sha256\x12\x1b\n" +
 	"\tfirst_key\x18\x05 \x01(\fR\bfirstKey\x12\x19\n" +
 	"\blast_key\x18\x06 \x01(\fR\alastKey\x12\x15\n" +
-	"\x06due_ms\x18\a \x01(\x01R\x05dueMs\x12\x16\n" +
+	"\x06due_ms\x18\a \x01(\x01R\x05dueMs\x12\x18\n" +
+	"\asources\x18\b \x03(\x11R\asources\x12\x16\n" +
 	"\x06parity\x18\x0f \x01(\rR\x06parity\"t\n" +
 	"\n" +
 	"PackedPath\x12\x12\n" +

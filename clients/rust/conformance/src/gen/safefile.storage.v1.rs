@@ -470,6 +470,9 @@ pub struct PackDirectory {
     /// In a content pack: as in ContentPack.
     #[prost(uint32, repeated, tag="3")]
     pub repeats: ::prost::alloc::vec::Vec<u32>,
+    /// How many revisions the pack has. Zero in older packs, whose blocks have no `sources`.
+    #[prost(uint32, tag="4")]
+    pub revision_count: u32,
 }
 /// Where a block is, and its digest.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -496,6 +499,10 @@ pub struct PackBlock {
     /// In a head table: the earliest time at which one of its entries is due, in milliseconds since the Unix epoch.
     #[prost(double, tag="7")]
     pub due_ms: f64,
+    /// For a block of revisions: the numbers of the blocks of contents in which its revisions have bytes of their own, and
+    /// -1 if any has such bytes in an object or a content pack.
+    #[prost(sint32, repeated, tag="8")]
+    pub sources: ::prost::alloc::vec::Vec<i32>,
     /// The number of the block of parity that can make this one again. Zero for none.
     #[prost(uint32, tag="15")]
     pub parity: u32,
