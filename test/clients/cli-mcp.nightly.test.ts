@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdir, readdir, writeFile } from "node:fs/promises";
+import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import test from "node:test";
 import { agentAt, replace } from "./agent.js";
@@ -301,6 +301,9 @@ test("two agents on one volume, one for each generation of the protocol", { time
     assert.equal((await one.call("glob", { path: "repo", pattern: "**/.git/HEAD" })).matches, 2);
     await one.call("restore", { ...restore, path: "repo/sub/.git" });
     assert.deepEqual(await readdir(path.join(volume, "repo/sub/.git")), ["HEAD"]);
+    await rm(path.join(volume, "repo/sub"), { recursive: true });
+    await one.call("restore", { ...restore, path: "repo/sub" });
+    assert.equal(await text("repo/sub/.git/HEAD"), "one");
   });
 
   await t.test("--read-only offers no change", async () => {

@@ -72,11 +72,19 @@ const MISTAKEN_PATTERNS = [
   ...["site/secrets", "/site/secrets", "web/site/secrets", "/web/site/secrets", `${volume}/web/site/secrets`].map(
     (pattern) => [pattern, /write \/secrets\b/] as const,
   ),
+  ["site/*", /write \/\*, or/],
+  ["**/site/secrets", /write \/secrets, or \*\*\/\[s\]ite\/secrets/],
   ["site/secrets/*.key", /write \/secrets\/\*\.key/],
   ["{secrets,keys}", /one line for each choice/],
   ["secrets\\db", /separates no directories/],
   ["~/secrets", /not expanded/],
 ] as const;
+
+test("the spelling in a refusal keeps an exception one", async () => {
+  const line = "sync build web/site --exclude *.key --exclude";
+  assert.match(await ends(2, `${line} !site/secrets`), /write !\/secrets, or !\/\[s\]ite/);
+  assert.match(await ends(2, `${line} ./secrets`), /write \/secrets\./);
+});
 
 test("each command refuses each mistaken pattern, in an option and in a file, and does nothing", async () => {
   const files = await tempDir(cleanup);

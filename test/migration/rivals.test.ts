@@ -33,6 +33,6 @@ test("a process that joins a migration does not put the earlier format back when
     },
   });
   await new VolumeMigration(slow, config).run(QUIET);
-  assert.deepEqual(versions, [4]);
+  assert.deepEqual(versions, [5]);
   assertMigrated(volumeRoot);
 });

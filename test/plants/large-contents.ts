@@ -13,7 +13,7 @@ export const LARGE_CONTENT_PLANTS: readonly Plant[] = [
   {
     name: "a rewrite does not note the content packs that it gives up",
     file: "services/history/compaction/rewrite.js",
-    text: "await pack.release(unreferenced);",
+    text: "await pack.release(released);",
     planted: "await pack.release([]);",
     suite: "content packs",
     says: /^ *\+ +'history\/contents\//m,

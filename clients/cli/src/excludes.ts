@@ -111,8 +111,12 @@ async function checkLines(
     const { pattern } = ruleOf(text.replace(/^!/, ""));
     const useless = whyUseless(pattern);
     const meant = fromHostPath(pattern, root);
+    const prefix = /^(!|\+ )?/.exec(text)![0];
     const why =
-      useless ?? (meant && hostPathAdvice(meant)) ?? whyForeign(pattern) ?? (await names.whyMistaken(pattern));
+      useless ??
+      (meant && hostPathAdvice(prefix + meant)) ??
+      whyForeign(pattern) ??
+      (await names.whyMistaken(pattern, prefix));
     if (!why) continue;
     const sentence = `${origin} ${spelled(text).slice(0, 200)} ${why}`;
     // A useless line has no other spelling. But a deletion could take the files that it was meant to protect.
@@ -132,6 +136,7 @@ function optionLines(origin: string, texts: readonly string[], followsLines: boo
     const names = pattern.replace(/^\/|\/$/g, "").split("/");
     if (text.includes("\n")) refuse(`${origin} takes one pattern, and no line break: repeat the option`);
     if (text.startsWith("#")) refuse(`${origin} ${text} would be a comment: write \\${text}`);
+    if (/^\.\/[^./]/.test(pattern)) refuse(`${origin} ${text} ${OUTSIDE}: write ${text.replace("./", "/")}`);
     if (names.some((name) => /^\.{0,2}$/.test(name)))
       refuse(`${origin} ${text} ${OUTSIDE}, and no path has //, . or ..`);
     if (OF_GLOBS.test(text))

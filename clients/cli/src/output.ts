@@ -14,7 +14,8 @@ const HOME = "\x1b[H";
 const CLEAR_LINE = "\x1b[K";
 const CLEAR_BELOW = "\x1b[J";
 /** Matches the start of a proposed command, with … for each value, if the next value is a path that it changes. */
-const BEFORE_CHANGED_PATH = /^(restore( .* --to)?|rollback|undo|releases|unschedule|put -|rm -r|(cp -r|mv)( …)?) $/s;
+const BEFORE_CHANGED_PATH =
+  /^(restore( .* --to)?|rollback|undo|capture|releases|unschedule|put -|rm -r|(cp -r|mv)( …)?) $/s;
 
 /**
  * Prints a command's output. Results go to stdout, as text or (with --json) as JSON. Everything else goes to stderr.

@@ -36,21 +36,23 @@ export class TreeNames {
 
   /**
    * Says what is wrong with a pattern that begins with a name of the tree. Undefined for any other, and if the tree has a
-   * directory of that name, unless only the shorter pattern leads to an entry.
+   * directory of that name, unless only the shorter pattern leads to an entry. `prefix` stood before it, such as `!`.
    */
-  async whyMistaken(typed: string): Promise<string | undefined> {
+  async whyMistaken(typed: string, prefix: string): Promise<string | undefined> {
     const pattern = typed.replace(/^\.(?=\/)/, "");
-    const whole = pattern.replace(/^\//, "");
+    const [start = "", whole = ""] = /^(\/|\*\*\/|)(.*)$/s.exec(pattern)!.slice(1);
     if (!/\/[^/]/.test(whole)) return undefined;
-    const name = [...this.names, ...this.namesFromHere(whole)].find((each) => whole.startsWith(`${each}/`));
-    const meant = behindTree({ path: name ?? this.root.path }, pattern);
+    const names = start === "" ? [...this.names, ...this.namesFromHere(whole)] : this.names;
+    const name = names.find((each) => whole.startsWith(`${each}/`));
+    const meant = name === undefined ? behindTree({ path: this.root.path }, pattern) : whole.slice(name.length);
     if (meant === undefined) return undefined;
-    if (await this.has(whole.slice(0, whole.indexOf("/")))) {
+    // A pattern for any depth may well mean a directory of that name further down.
+    if (start === "**/" || (await this.has(whole.slice(0, whole.indexOf("/"))))) {
       if (name === undefined || literalOf(meant) === "" || ++this.compared > COMPARED_MAX) return undefined;
       if ((await this.has(literalOf(whole))) || !(await this.has(literalOf(meant)))) return undefined;
     }
-    const asTyped = `/${whole.replace(/[^/!^]/u, "[$&]")}`;
-    return `begins with the path of the tree, but patterns count from its root: write ${meant}, or ${asTyped} for that path within the tree`;
+    const asTyped = `${prefix}${start || "/"}${whole.replace(/[^/!^]/u, "[$&]")}`;
+    return `begins with the path of the tree, but patterns count from its root: write ${prefix}${meant}, or ${asTyped} for that path within the tree`;
   }
 
   /** The tree's path from the working directory, if the pattern leads from there into the volume: `data/site` in /mnt. */

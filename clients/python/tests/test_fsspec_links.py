@@ -168,3 +168,26 @@ def test_a_change_acts_on_the_link_and_not_on_its_target(fs: Any, folder: str) -
     fs.rm(f"{folder}/set/other", recursive=True)
     fs.rm(f"{folder}/set", recursive=True, maxdepth=3)
     assert fs.find(folder) == [f"{folder}/one/a.tmp", f"{folder}/two/b"]
+
+
+@pytest.mark.parametrize("way", ["put", "get", "cp"])
+def test_a_file_that_a_link_leads_to_stays_private(
+    fs: Any, replica: Replica, folder: str, tmp_path: Path, way: str
+) -> None:
+    top, copy = tmp_path if way == "put" else replica.volume / folder, f"{folder}-copy"
+    for name in ("private/key", "private/open/page", "public/page"):
+        if way == "put":
+            (top / name).parent.mkdir(parents=True, exist_ok=True)
+            (top / name).touch(0o644)
+        else:
+            fs.pipe_file(f"{folder}/{name}", b"")
+    (top / "private").chmod(0o700)
+    for name, to in {"key": "private/key", "open": "private/open", "page": "public/page"}.items():
+        link(top / "site" / name, f"../{to}")
+    target = tmp_path / "got" if way == "get" else replica.volume / copy
+    (tmp_path / "got").mkdir(0o755)
+    fs.mkdir(copy)
+    source = f"{top}/site/" if way == "put" else f"{folder}/site/"
+    with pytest.warns(RuntimeWarning, match="private directory"):
+        getattr(fs, way)(source, str(target) if way == "get" else copy, recursive=True)
+    assert [(target / name).stat().st_mode & 0o777 for name in ("key", "open", "page")] == [0o600, 0o700, 0o644]

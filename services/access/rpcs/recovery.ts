@@ -295,7 +295,7 @@ export const RECOVERY_RPCS = {
   },
   ListIncidents: {
     needs: nothing,
-    uses: { page_token: "position" },
+    uses: { page_token: "position", alarm_id: "filter" },
     quotas: ["calls"],
     traffic: "plain",
     audit: "read",

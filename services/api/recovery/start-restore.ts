@@ -134,9 +134,10 @@ async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, cont
   const { hostRoot } = on.excludeCheck;
   warnings.push(...(await on.excludeCheck.warningsOfText(read.path, read.exclude)));
   const rescue = request.rescue ? await readRescue(on, read) : undefined;
-  // A point from before the mending has the damage of an alarm that is settled by now.
-  const hasSettled = ({ outcome, settledMs = 0 }: FormerGoodState) => outcome === "mended" && read.asOfMs <= settledMs;
-  const open = read.undo ? [] : await on.alarms.scopesAt(read.path, { hasSettled });
+  // An undo, or a point from before the mending, may bring back the damage of an alarm that is settled by now.
+  const hasSettled = ({ outcome, settledMs = 0 }: FormerGoodState) =>
+    outcome === "mended" && (read.undo !== undefined || read.asOfMs <= settledMs);
+  const open = await on.alarms.scopesAt(read.path, { hasSettled });
   const alarms = open.filter(({ good }) => good.id !== snapshot?.id);
   if (snapshot && (await suspectsFor(on, context.rights, [snapshot]))(snapshot))
     warnings.push(`The snapshot ${snapshot.name} may hold the damage of an alarm.`);

@@ -80,6 +80,17 @@ export class AlarmCounts {
     await review().catch((error: unknown) => this.dependencies.warn("the alarms of a tree were not checked", error));
   }
 
+  /** Call this when a job has brought back contents that the alarm counts as ruined. It never throws. */
+  async afterRuin(incident: string): Promise<void> {
+    const { alarms, lossFiles, warn } = this.dependencies;
+    const review = async (): Promise<void> => {
+      if (!(await alarms.unsettle(incident))) return;
+      await lossFiles.remove(remainsNameOf(incident));
+      await this.start(incident);
+    };
+    await review().catch((error: unknown) => warn("the files of an alarm were not counted again", error));
+  }
+
   /** Ends the alarms whose losses a purge of `path` has erased. The others get a count without the erased names. */
   async afterPurge(path: string): Promise<void> {
     const { alarms, lossFiles } = this.dependencies;

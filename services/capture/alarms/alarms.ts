@@ -43,7 +43,7 @@ type AlarmHistory = Pick<History, "snapshotting" | "catalog" | "manifests">;
  *
  *     open        `close` leads to unsettled. `settle` leads to returned, unless the alarm counts contents as ruined
  *     unsettled   closed, and perhaps with damaged files. `settle` leads to mended or accepted, and `open` back
- *     settled     mended, accepted or returned. Its good state stays until it expires
+ *     settled     mended, accepted or returned. Its good state stays until it expires. `unsettle` leads back from mended
  */
 export class Alarms {
   /** The incident ids of the open alarms whose incidents are already stored on the volume. */
@@ -289,6 +289,18 @@ export class Alarms {
     const returned = await this.scopesAt(good.path, { hasSettled: (each) => each.outcome === "returned" });
     const own = returned.filter(({ good: { path, role } }) => path === good.path && role && "settledMs" in role);
     for (const each of own.slice(0, -RETURNED_MAX)) await this.drop(each.incident);
+  }
+
+  /** Makes a mended alarm unsettled again. Returns whether it is closed and unsettled now. */
+  async unsettle(id: string): Promise<boolean> {
+    const role = (await this.goodStateOf(id))?.role;
+    if (role?.is !== "former good state") return false;
+    if (role.outcome !== "mended") return role.outcome === "unsettled";
+    await this.retire(id, (now) => {
+      const { settledMs: _, filesAccepted: __, ...rest } = now;
+      return now.outcome === "mended" ? { ...rest, outcome: "unsettled" } : now;
+    });
+    return true;
   }
 
   /** Ends an alarm, open or closed, and deletes its snapshots. Only the marks of its suspects stay. */

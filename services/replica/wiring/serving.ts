@@ -96,9 +96,10 @@ export function serve(
   const restores = buildRestores(engine, config, {
     ...around,
     onEnded: ({ job: { request }, status: { progress } }) => {
+      if (request.dryRun || progress.filesRestored + progress.filesDeleted === 0) return;
+      if (progress.alarm && request.target === undefined) void capturing.alarmCounts.afterRuin(progress.alarm);
       // An undo without a path would have to check every alarm of the volume. The next capture checks those of its tree.
       if (request.undo && request.path === "") return;
-      if (request.dryRun || progress.filesRestored + progress.filesDeleted === 0) return;
       void capturing.alarmCounts.afterChange(request.target ?? request.path, { isRescue: !!request.rescue });
     },
   });

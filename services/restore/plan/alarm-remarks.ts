@@ -22,14 +22,26 @@ export async function alarmRemarksOn(
   stop: AbortSignal,
 ): Promise<{ alarm?: string; note?: string }> {
   const alarms = (request.alarms ?? []).filter(({ good }) => !isBefore(point, good));
-  for (const alarm of alarms)
-    if (alarm.isRuinous && (await writesRuin(parts, alarm, steps, stop))) return { alarm: alarm.incident };
+  const ruining = await alarmOfRuinIn(parts, alarms, steps, stop);
+  if (ruining) return { alarm: ruining };
   const found = await alarmAt(parts, alarms, stop, request, point);
   if (!found) return {};
   const { alarm, loss } = found;
   const state = loss === "missing" ? "missing" : "already changed";
   const advice = `The snapshot ${alarm.good.name} has them as they were before.`;
   return { note: `Files that the alarm ${alarm.incident} counts as lost were ${state} at that point. ${advice}` };
+}
+
+/** The incident of the first of `alarms` that counts a content which `steps` write as ruined. */
+export async function alarmOfRuinIn(
+  parts: PastDependencies,
+  alarms: readonly AlarmScope[],
+  steps: Items<RestoreStep>,
+  stop: AbortSignal,
+): Promise<string | undefined> {
+  for (const alarm of alarms)
+    if (alarm.isRuinous && (await writesRuin(parts, alarm, steps, stop))) return alarm.incident;
+  return undefined;
 }
 
 async function writesRuin(parts: PastDependencies, alarm: AlarmScope, steps: Items<RestoreStep>, stop: AbortSignal) {

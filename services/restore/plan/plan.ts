@@ -33,7 +33,7 @@ import { fits, noSpaceForRestore } from "../space/refusal.js";
 import type { DirectoryState, RestorePlan, RestoreStep } from "../step.js";
 import { withTransactions } from "../transactions.js";
 import { Undo } from "../undo/undo.js";
-import { alarmRemarksOn } from "./alarm-remarks.js";
+import { alarmOfRuinIn, alarmRemarksOn } from "./alarm-remarks.js";
 import { RestoreComparison } from "./comparison.js";
 import { type ComparedPath, withoutCovered, withoutNeeded } from "./contradictions.js";
 import { erasedSince } from "./erased-since.js";
@@ -190,6 +190,8 @@ export class Planner {
     const earlier = undo.by === "restore" ? await this.dependencies.jobs.find(undo.id) : undefined;
     const planner = new Undo(this.dependencies, this.job, undo, this.spill, this.stop, earlier);
     const { steps, after } = await planner.plan(this.onPath);
+    const alarm = await alarmOfRuinIn(this.dependencies, this.job.request.alarms ?? [], steps, this.stop);
+    if (alarm) this.remarks.alarm = alarm;
     const link = earlier?.request.switchTo?.link;
     return { steps: link ? withSwitchFirst(steps, link) : steps, after };
   }

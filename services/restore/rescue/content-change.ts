@@ -1,4 +1,5 @@
 /** Compares two contents of one file by samples, to tell damage from work (docs/internals/alarms.md). */
+
 import { createHash } from "node:crypto";
 import { brotliDecompressSync, constants, inflateSync } from "node:zlib";
 import { type ContentSample, damageOf, isText, SAMPLE_BYTES, verdictOf } from "../../capture/verdicts/verdict.js";
@@ -6,6 +7,7 @@ import { asHint } from "../../model/async/hint.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import type { Store } from "../../storage/objects/store.js";
 import type { ReadRange } from "../../volume/scan/sample.js";
+import { isWrittenByGit } from "./git-state.js";
 
 /** A content up to this size is compared in full, by its digest. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
@@ -26,7 +28,15 @@ export interface Bytes {
 }
 
 /** The kinds of loss (`LossKind`), and the changes that lose nothing. An edit is `edited` unless it is all text. */
-export type ContentChange = "same" | "appended" | "text edited" | "edited" | "replaced" | "emptied" | "ruined";
+export type ContentChange =
+  | "same"
+  | "appended"
+  | "by git"
+  | "text edited"
+  | "edited"
+  | "replaced"
+  | "emptied"
+  | "ruined";
 
 export function storedBytes(store: Store, content: Content): Bytes {
   const read: ReadRange = async (position, sizeBytes) => {
@@ -48,6 +58,7 @@ export async function changeBetween(path: string, before: Bytes, after: Bytes): 
     return before.sizeBytes > 0 || !looksRandom(now.bytes) ? "appended" : "edited";
   }
   const { kind } = damageOf(old, now);
+  if (kind !== "emptied" && (await isWrittenByGit(path, after))) return "by git";
   if (kind !== "edited") return kind === "deleted" ? "replaced" : kind;
   return (await isAllText(after)) ? "text edited" : "edited";
 }

@@ -256,19 +256,22 @@ export class FileFate {
     return (await asHint(changeBetween(this.path, storedBytes(this.parts.store, damaged), bytes))) === "appended";
   }
 
-  private conditionOf(change: ContentChange, { sizeBytes }: Bytes, timeMs: number): Condition {
+  private conditionOf(change: ContentChange, bytes: Bytes, timeMs: number): Condition {
     const { kinds } = this.alarm;
     switch (change) {
       case "same":
         return this.isInTree && timeMs <= this.alarm.timeMs ? "touched" : "sound";
       case "appended":
         return "sound";
+      case "by git":
+        // A checkout or a reset may be the accident itself, but git ruins no contents.
+        return this.alarm.isRuinous ? "sound" : this.conditionOf("text edited", bytes, timeMs);
       case "text edited":
         return kinds.includes("edited") ? this.inDoubt("edited", timeMs) : "sound";
       case "edited":
         return this.inDoubt(change, timeMs);
       case "replaced":
-        if (!this.isInTree && sizeBytes === 0 && TRANSIENT.test(this.path)) return "sound";
+        if (!this.isInTree && bytes.sizeBytes === 0 && TRANSIENT.test(this.path)) return "sound";
         return kinds.includes(change) ? "damaged" : this.inDoubt(change, timeMs);
       case "emptied":
       case "ruined":

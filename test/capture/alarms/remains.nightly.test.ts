@@ -50,6 +50,24 @@ test("a closed alarm keeps its files, and the tree is not safe until they are me
   await run(0, "status", "mended", "--check-safe");
   assert.equal((await client.snapshots.get("mended-closed")).suspect, true);
   assert.match(await run(7, "restore", "mended", "--snapshot", "mended-ruined"), new RegExp(`the alarm ${id}`));
+
+  await until(async () => (await remainsOf(id))?.filesDamaged === 12n && !(await remainsOf(id)).counting);
+  assert.match(await run(8, "status", "mended", "--check-safe"), /a closed alarm has left 12 files/);
+  assert.equal((await snapshot("mended", "again", ":")).suspect, true);
+});
+
+test("commits before and after the accident are work, and git's index stays with them", async () => {
+  const commit = (name: string) =>
+    `export GIT_CONFIG_GLOBAL=/dev/null; echo ${name} >> b/1; git add b
+     git -c user.name=test -c user.email=test@example.org commit -qm "$(text ${name})"`;
+  await snapshot("git", "good", `fill a; fill b; git init -q --template=; git add .; ${commit("first")}`);
+  await snapshot("git", "ruined", `${commit("second")}; ruin a/*`);
+  const [{ incidentId: id, alarm } = assert.fail("no alarm")] = await alarmsOf("git");
+  shell("git", commit("third"));
+  await run(0, ...alarm!.command.split(" ").slice(1));
+  assert.equal(`${shell("git", "git status --short; git rev-list --count @")}`, "3\n");
+  await run(0, "close-incident", id);
+  assert.equal((await remainsOf(id)).filesDamaged, 0n);
 });
 
 test("only as many files are accepted as the operator has seen", async () => {

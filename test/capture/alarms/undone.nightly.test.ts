@@ -25,7 +25,8 @@ for (const first of ["--rescue", "--delete-extra"])
     const command = /`safefile (restore [^`]*)`/.exec(await run("incidents"))?.[1] ?? assert.fail("no alarm");
 
     const done = await run(command.replace("--rescue", first));
-    await run(/`safefile (undo [^`]*)`/.exec(done)?.[1] ?? assert.fail(done));
+    const undo = /`safefile (undo [^`]*)`/.exec(done)?.[1] ?? assert.fail(done);
+    assert.match(await run(undo, 7), /have the damage of the alarm/);
     assert.equal(shell("ls tree | wc -l"), "8\n");
     await run(command);
     assert.equal(shell("cksum tree/*"), good);

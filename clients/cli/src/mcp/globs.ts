@@ -76,7 +76,7 @@ export async function checkExcludes(
 ): Promise<void> {
   const names = new TreeNames(context, { path });
   for (const glob of globs) {
-    const why = await names.whyMistaken(glob);
+    const why = await names.whyMistaken(glob, "");
     if (why) throw refusal(glob, why);
   }
 }

@@ -123,7 +123,7 @@ function factsOf(snapshot: Snapshot) {
 export const restore = tool({
   description:
     "Return a tree to a snapshot: changed and deleted files come back, and new ones are deleted. It is refused if " +
-    "that would take back a change of somebody else. A .git stays as it is, unless path names it. Check `complete` in the answer.",
+    "that would take back a change of somebody else. An existing .git stays as it is, unless path names it. Check `complete` in the answer.",
   input: z.strictObject({
     snapshot: TEXT.min(1).describe("The full name, from snapshot or snapshots"),
     path: optional(TEXT).describe("A directory or a file in the snapshot. Default: all of it"),
@@ -139,7 +139,7 @@ export const restore = tool({
     const snapshot = await client.snapshots.get(name, { signal });
     const path = typed === undefined ? snapshot.path : volumePath(typed);
     await checkExcludes(context, path, named);
-    const exclude = [...named, ...gitExcludesAt(path)];
+    const exclude = [...named, ...(await gitExcludesAt(context, path))];
     const labels = { ...context.labels, [RESTORE_LABEL]: randomUUID() };
     const options = { asOf: { snapshot: name }, tree: true, deleteExtra: true, exclude, labels, signal };
     const plan = await Job.plan(context, await client.startRestore(path, { ...options, dryRun: true }));

@@ -38,6 +38,8 @@ from safefile.source import PathWithMode, mode_of
 from safefile.tree_transaction import TreeTransaction
 from safefile.v1.common_pb2 import FILE_TYPE_DIRECTORY, MutationResult
 
+_OF_COPY = ("revision", "overwrite", "target_etag", "target_if_revision")
+
 
 class SafefileFileSystem(ReadingFileSystem):
     """The files of one volume, as `safefile://reports/a.csv`. Revisions are its versions.
@@ -109,7 +111,8 @@ class SafefileFileSystem(ReadingFileSystem):
             return
         local = LocalFileSystem()
         paths = [os.path.abspath(make_path_posix(each)) for each in (lpath if isinstance(lpath, list) else [lpath])]
-        tree = TreeCopy(paths if isinstance(rpath, list) else local.expand_path(paths), local_mode, self._widest_mode)
+        named = paths if isinstance(rpath, list) else local.expand_path(paths)
+        tree = TreeCopy(named, local_mode, self._widest_mode, lambda path: make_path_posix(os.path.realpath(path)))
         # With maxdepth, fsspec passes no directory to put_file. A glob may have all its matches at the last level.
         with contextlib.suppress(FileNotFoundError):
             for each in local.expand_path(paths, True, maxdepth - 1) if maxdepth and maxdepth > 1 else ():
@@ -289,7 +292,7 @@ class SafefileFileSystem(ReadingFileSystem):
             return
         if not isinstance(path2, list):
             path1, path2 = self._pinned(path1, path_of(path2), self.isdir)
-        tree = TreeCopy(self._named(path1, path2), self._mode_at, self._widest_mode)
+        tree = TreeCopy(self._named(path1, path2), self._mode_at, self._widest_mode, self._real_path)
         super().copy(path1, path2, True, *others, **options, tree=tree)
         tree.end()
 
@@ -316,10 +319,24 @@ class SafefileFileSystem(ReadingFileSystem):
             if found and found.file.type == FILE_TYPE_DIRECTORY:
                 mode = found.file.mode | (stat.S_ISVTX if found.file.sticky else 0) if real else None
                 self._copy_directory(source, target, mode, options, tree)
-            elif self._intrans:
-                self.transaction.add(target, lambda steps: steps.copy(real, target, **copy))
-            else:
+                return
+            narrowed = self._narrowed(source, target, found.file.mode, tree) if found and tree else None
+            if self._intrans:
+                self.transaction.add(target, lambda steps: steps.copy(real, target, mode=narrowed, **copy))
+            elif narrowed is None:
                 self._fenced().copy(real, target, **copy)
+            else:
+                # Only a step of a transaction copies with another mode.
+                step = {name: copy.pop(name) for name in _OF_COPY if name in copy}
+                self._fenced().change_tree(TreeTransaction().copy(real, target, mode=narrowed, **step), **copy)
+
+    def _narrowed(self, source: str, target: str, mode: int, tree: TreeCopy) -> int | None:
+        """The mode to name for the copy of a private file. None if the usual one is right."""
+        if not tree.is_exposed(source, target):
+            return None
+        there = self._mode_if_any(target)
+        wanted = mode if there is None else mode & (there | 0o700)
+        return narrowed if (narrowed := tree.narrowed(source, target, wanted)) != wanted else None
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> None:
         """Moves each file or directory atomically, with its history. A directory is never merged into another.

@@ -142,7 +142,7 @@ class ReadingFileSystem(FencedFileSystem):
             rpath, lpath = self._pinned(rpath, make_path_posix(lpath), os.path.isdir)
             if os.path.abspath(lpath) not in kept:
                 remove_link(lpath)
-        tree = TreeCopy(self._named(rpath, lpath) if recursive else (), self._mode_at, local_mode)
+        tree = TreeCopy(self._named(rpath, lpath) if recursive else (), self._mode_at, local_mode, self._real_path)
         super().get(rpath, lpath, recursive, *others, **options, tree=tree, kept=kept)
         tree.end()
 
@@ -196,6 +196,13 @@ class ReadingFileSystem(FencedFileSystem):
     def _named(self, source: Any, target: Any) -> list[str]:
         """The sources of a copy that the caller gave, or that a glob matches."""
         return cast(list[str], self._strip_protocol(source) if isinstance(target, list) else self.expand_path(source))
+
+    def _real_path(self, path: str) -> str:
+        """Where the links in the path lead. A revision has none, and the copy reports a path that it cannot read."""
+        with contextlib.suppress(*MISSING, PermissionError):
+            if path and not self._is_versioned(path):
+                return self._links.resolve(path, {}).path
+        return path
 
     def _mode_at(self, path: str, options: given.Options | None = None) -> int:
         """The mode for a new copy, with the sticky bit of a directory. The root of the volume shows no mode."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import posixpath
 import warnings
 from collections.abc import Callable, Iterable, Iterator
@@ -23,12 +24,18 @@ class TreeCopy:
     compared, from the directories that the caller has named downwards. The TypeScript client has this rule in `Chain`.
     """
 
-    def __init__(self, named: Iterable[str], source_mode: ModeOf, target_mode: ModeOf) -> None:
-        """`named` are the sources that the caller gave, or that a glob matches. The functions are about directories."""
+    def __init__(
+        self, named: Iterable[str], source_mode: ModeOf, target_mode: ModeOf, real_path: Callable[[str], str]
+    ) -> None:
+        """`named` are the sources that the caller gave, or that a glob matches.
+
+        The modes are those of directories. `real_path` follows all links in the path of a source.
+        """
         self.named = set(named)
         self.made: dict[str, int] = {}
         """The modes of the directories that the copy has made, or that its transaction will make."""
-        self._source_mode, self._target_mode = source_mode, target_mode
+        self._source_mode, self._target_mode = functools.cache(source_mode), target_mode
+        self._real_path = functools.lru_cache(1024)(real_path)
         self._passing: dict[tuple[str, str | None], tuple[int, int]] = {}
         self._failure: LinkError | None = None
 
@@ -65,7 +72,21 @@ class TreeCopy:
 
     def _exposed(self, source: str, target: str) -> int:
         in_source, in_target = self._passing_in(posixpath.dirname(source), posixpath.dirname(target))
-        return in_target & ~in_source
+        return in_target & ~(in_source & self._passing_behind(source))
+
+    def _passing_behind(self, source: str) -> int:
+        """The classes that may pass the directories through which a link leads, apart from those above the link."""
+        if not self.named:
+            return _ALL
+        here = PurePosixPath(self._real_path(posixpath.dirname(source)))
+        passing = _ALL
+        for each in PurePosixPath(self._real_path(source)).parents:
+            if not here.is_relative_to(each):
+                try:
+                    passing &= _passing_of(self._source_mode(_text_of(each)))
+                except PermissionError:
+                    return 0
+        return passing
 
     def _passing_in(self, source: str, target: str | None) -> tuple[int, int]:
         """The bits of the classes of users that may pass all directories down to these two. None counts as open."""
@@ -78,7 +99,8 @@ class TreeCopy:
                 above = posixpath.dirname(target) if target is not None and is_parallel else None
                 in_source, in_target = passing if parent == source else self._passing_in(parent, above)
                 mode = 0o777 if target is None else self.made.get(target) or self._target_mode(target)
-                passing = in_source & _passing_of(self._source_mode(source)), in_target & _passing_of(mode)
+                in_source &= self._passing_behind(source) & _passing_of(self._source_mode(source))
+                passing = in_source, in_target & _passing_of(mode)
             self._passing[source, target] = passing
         return self._passing[source, target]
 
