@@ -29,6 +29,7 @@ impl Client {
                     unresolved_only: options.unresolved_only,
                     page_size: options.page_size.unwrap_or(PAGE_SIZE),
                     page_token,
+                    ..Default::default()
                 };
                 let stub = |channel, request| async move { recovery(channel).list_incidents(request).await };
                 let page = client.call(request, &options.call, stub).await?;
@@ -37,9 +38,13 @@ impl Client {
         })
     }
 
-    /// Closes an alarm, and deletes the snapshots that it has kept.
+    /// Closes an alarm. Its good state stays for 30 days.
     pub async fn close_incident(&self, incident_id: &str, options: &CallOptions) -> Result<v1::Incident> {
-        let request = v1::CloseIncidentRequest { volume: self.caller.volume(options), incident_id: incident_id.into() };
+        let request = v1::CloseIncidentRequest {
+            volume: self.caller.volume(options),
+            incident_id: incident_id.into(),
+            ..Default::default()
+        };
         let stub = |channel, request| async move { recovery(channel).close_incident(request).await };
         present(self.call(request, options, stub).await?.incident)
     }

@@ -189,7 +189,7 @@ class Client(Elections):
                 yield incident
 
     async def close_incident(self, incident_id: str, **options: Unpack[CallOptions]) -> Incident:
-        """Closes an alarm, and deletes the snapshots that it has kept."""
+        """Closes an alarm. Its good state stays for 30 days."""
         request = CloseIncidentRequest(volume=self._volume(options), incident_id=incident_id)
         return (await self._ask(self._recovery.CloseIncident, request, options)).incident
 

@@ -308,7 +308,7 @@ public final class SafefileClient extends History implements AutoCloseable {
                 ListIncidentsResponse::getNextPageToken);
     }
 
-    /** Closes an alarm, and deletes the snapshots that it has kept. */
+    /** Closes an alarm. Its good state stays for 30 days. */
     public Incident closeIncident(String incidentId) {
         return closeIncident(incidentId, given -> {});
     }
