@@ -131,7 +131,11 @@ function heldAtPoint(early: readonly Change[], late: readonly Change[]): string 
 async function assertUndone(top: string, point: Point, late: readonly Change[]): Promise<void> {
   const before = await filesIn(at(top));
   const undo = { case: "undo" as const, value: { labels, sinceTime: point.value } };
-  const left = leftBy(await run(client, { path: top, tree: true, point: undo }), top);
+  const job = await run(client, { path: top, tree: true, point: undo });
+  const left = [
+    ...leftBy(job, top),
+    ...job.items.flatMap((each) => (each.partial ? each.path.slice(top.length + 1) : [])),
+  ];
   const files = await filesIn(at(top));
   const firstOf = (name: string) => late.findIndex((each) => each.name === name && !each.isOutside);
   const isBetween = ({ name, isOutside }: Change, place: number) =>
