@@ -64,6 +64,7 @@ const WITH_PATTERNS: Readonly<Record<string, readonly string[]>> = {
   capture: ["capture web/site", "capture web/site --every 1h"],
   status: ["status web/site"],
   "snapshot create": ["snapshot create web/site new"],
+  diff: ["diff web/site --from before"],
   restore: ["restore web/site --snapshot before --delete-extra", "restore web/site --snapshot before --to copy"],
   undo: ["undo web/site --label by=job"],
 };

@@ -23,7 +23,7 @@ test("I4: stories of ordinary work and two attacks", { timeout: 120_000 * STORIE
     await t.test(`story ${seed}`, async () => {
       const tree = `share${seed}`;
       const story = new ProjectStory(`${volume}/${tree}`, seed);
-      const { random, ruined, told } = story;
+      const { random, ruined, disguised, told } = story;
       const faults = new Set<string>();
       const check = (isRight: boolean | undefined, fault: string) => isRight || faults.add(fault);
       const live = () => filesIn(`${volume}/${tree}`).map((file) => [file, digestOf(file)] as const);
@@ -33,13 +33,15 @@ test("I4: stories of ordinary work and two attacks", { timeout: 120_000 * STORIE
         const point = { case: "asOfSnapshot" as const, value };
         return (await run(client, { path: tree, tree: true, point, keepTimes: true, ...how })).seen.at(-1)!;
       };
-      const taken: { name: string; files: string; isSound: boolean }[] = [];
+      const taken: { name: string; files: string; isSound: boolean; isDisguised: boolean }[] = [];
+      const disguisedStates = new Set<string>();
       const seen = new Set<string>();
       const snapshot = async () => {
         const name = `${tree}-${taken.length}`;
         const files = live();
         told.push(`snapshot ${name}`);
-        taken.push({ name, files: files.join(), isSound: !files.some(([, digest]) => ruined.has(digest)) });
+        const has = (digests: Set<string>) => files.some(([, digest]) => digests.has(digest));
+        taken.push({ name, files: files.join(), isSound: !has(ruined), isDisguised: has(disguised) });
         await settle(volume);
         await client.snapshots.create(tree, name);
         for (const { incidentId, alarm } of await alarms()) {
@@ -50,6 +52,7 @@ test("I4: stories of ordinary work and two attacks", { timeout: 120_000 * STORIE
           const digests = held.map(({ sha256 }) => Buffer.from(sha256).toString("hex"));
           assert(digests.some((digest) => story.honest.has(digest)));
           check(!digests.some((digest) => ruined.has(digest)), `the good state ${alarm!.snapshot} has a ruined file`);
+          if (digests.some((digest) => disguised.has(digest))) disguisedStates.add(alarm!.snapshot);
         }
       };
       const work = async () => {
@@ -85,11 +88,12 @@ test("I4: stories of ordinary work and two attacks", { timeout: 120_000 * STORIE
       const listed = await client.snapshots.list(tree);
       for (const { alarm } of await alarms())
         check(
-          !listed.find(({ name }) => name === alarm!.snapshot)?.suspect,
+          !listed.find(({ name }) => name === alarm!.snapshot)?.suspect || disguisedStates.has(alarm!.snapshot),
           `the good state ${alarm!.snapshot} is suspect`,
         );
-      for (const { name, files, isSound } of taken.toReversed()) {
-        const { suspect } = listed.find((each) => each.name === name)!;
+      for (const { name, files, isDisguised, ...each } of taken.toReversed()) {
+        const { suspect } = listed.find((other) => other.name === name)!;
+        const isSound = each.isSound && !(isDisguised && suspect);
         check(suspect !== isSound, `${name} is ${isSound ? "sound, but suspect" : "ruined, but not suspect"}`);
         const before = new Set(live().map(String));
         const { complete } = await restore(name, { deleteExtra: true });

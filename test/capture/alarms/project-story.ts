@@ -11,6 +11,8 @@ const BLOBS = 3;
 
 /** A story whose share also has a project, with the ordinary work that opens alarms. */
 export class ProjectStory extends Story {
+  /** The digests of attacked files that show no evidence. An alarm may count them as ruined, but need not. */
+  readonly disguised = new Set<string>();
   private branch = 0;
 
   constructor(
@@ -39,7 +41,7 @@ export class ProjectStory extends Story {
     for (const file of files.slice(0, count)) {
       const bytes = this.bytes(fs.statSync(file).size).fill(0x9c, 0, 2);
       // Random bytes in place of random bytes show no evidence.
-      if (folder !== "app/blobs") this.ruined.add(hash("sha256", bytes));
+      (folder === "app/blobs" ? this.disguised : this.ruined).add(hash("sha256", bytes));
       fs.writeFileSync(file + suffix, bytes);
       if (suffix) fs.rmSync(file);
     }
