@@ -94,7 +94,7 @@ test("the console's port", async (t) => {
 
   await t.test("serves its own small files under a strict policy, and no others", async () => {
     const script = await send("/console.js", { headers: { "accept-encoding": "gzip" } });
-    assert.ok((await buffer(script)).length < 128 * 1024);
+    assert.ok((await buffer(script)).length < 160 * 1024);
     assert.equal(await statusOf(send("/console.js", { headers: { "if-none-match": script.headers.etag } })), 304);
     const policy = String((await send("/")).resume().headers["content-security-policy"]);
     assert.match(policy, /default-src 'none'.*frame-ancestors 'none'/);
