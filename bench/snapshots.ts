@@ -35,7 +35,8 @@ async function generate(root: string, count: number): Promise<void> {
   const incarnation = ulid() as IncarnationId;
   let sequence = 0;
   const manifests = new Manifests(volume, () => operationId(incarnation, ++sequence));
-  const snapshots = upTo(count).map((id) =>
+  // The rounds add the others, up to the limit of a volume.
+  const snapshots = upTo(count - ROUNDS).map((id) =>
     snapshotOf(id, `w/${id % (count / 10)}`, { name: randomUUID(), requestId: randomUUID(), generation: 0 }),
   );
   const statesOf = (tree: number) => upTo(10).map((at) => stateAt(1_700_000_000_000 + count * at + tree));
@@ -109,7 +110,7 @@ try {
   // The calls about the whole volume read all records, so only their memory is judged.
   await assert.rejects(many.client.call(SnapshotService.method.listSnapshots, {}), { reason: "LIMIT_EXCEEDED" });
   const beganMs = performance.now();
-  assert.equal((await many.client.snapshots.list()).length, COUNTS[1]! + ROUNDS);
+  assert.equal((await many.client.snapshots.list()).length, COUNTS[1]);
   lines.push(`| list of all, by the clock | | ${(performance.now() - beganMs).toFixed(0)} ms | |`);
   await Array.fromAsync(many.client.captures.status(""));
   const peaks = sites.map(({ replica }) => peakMibOf(replica));
