@@ -83,8 +83,7 @@ export class ConsistentCuts {
 
   /** Throws BarrierHeldError. */
   take(steps: CutSteps): Promise<void> {
-    return this.dependencies.scheduler.run("instant", steps.signal, async () => {
-      await this.leaveGap(steps.signal);
+    return this.inTurn(steps.signal, async () => {
       steps.onBegun?.();
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         steps.signal?.throwIfAborted();
@@ -95,10 +94,21 @@ export class ConsistentCuts {
           this.isTaking = false;
           // A failure is harmless: `endAbandoned` also runs at each heartbeat.
           await this.endAbandoned().catch(() => undefined);
-          this.series.endedMs = performance.now();
         }
       }
       throw new OverloadedError({ what: "attempts at a snapshot beside other replicas", limit: ATTEMPTS_MAX });
+    });
+  }
+
+  /** Runs one commit of snapshots. Callers take turns, and so do replicas. */
+  inTurn<Result>(signal: AbortSignal | undefined, work: () => Promise<Result>): Promise<Result> {
+    return this.dependencies.scheduler.run("instant", signal, async () => {
+      await this.leaveGap(signal);
+      try {
+        return await work();
+      } finally {
+        this.series.endedMs = performance.now();
+      }
     });
   }
 

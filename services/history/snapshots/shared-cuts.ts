@@ -1,3 +1,5 @@
+import { CallerQueues } from "../../admission/caller-queues.js";
+import type { Permit } from "../../admission/shares.js";
 import { isIncarnationId } from "../../model/operation.js";
 import { isWithin } from "../../model/paths/path.js";
 import { namesIn } from "../../storage/protocol/names.js";
@@ -30,6 +32,8 @@ interface Waiter {
  */
 export class SharedCuts {
   private readonly waiting = new Set<Waiter>();
+  /** Each caller waits for only one commit at a time, so that its many snapshots do not hold up another's. */
+  private readonly callers = new CallerQueues(1);
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -38,14 +42,15 @@ export class SharedCuts {
   ) {}
 
   /** Commits what `use` returns, durably. */
-  async commit(tree: string, use: Use, signal: AbortSignal | undefined): Promise<void> {
+  async commit(tree: string, use: Use, permit: Permit, signal: AbortSignal | undefined): Promise<void> {
     signal?.throwIfAborted();
-    if (await this.commitIfPacked(tree, use)) return;
+    if (await this.commitIfPacked(tree, use, permit, signal)) return;
     const waiter: Waiter = { use, served: new AbortController() };
     const { signal: served } = waiter.served;
     this.waiting.add(waiter);
     try {
-      await this.lead(waiter, signal ? AbortSignal.any([signal, served]) : served);
+      const ended = signal ? AbortSignal.any([signal, served]) : served;
+      await this.callers.run(permit, ended, () => this.lead(waiter, ended));
     } catch (error) {
       if (!served.aborted) throw error;
     } finally {
@@ -54,16 +59,20 @@ export class SharedCuts {
     if (waiter.refusal) throw waiter.refusal.error;
   }
 
-  private async commitIfPacked(tree: string, use: Use): Promise<boolean> {
+  private async commitIfPacked(
+    tree: string,
+    use: Use,
+    permit: Permit,
+    signal: AbortSignal | undefined,
+  ): Promise<boolean> {
     const { volume, archive } = this.dependencies;
     // The client of a network volume may not show what another host has just appended to its journal.
     if (volume.kind !== "local") return false;
-    const { manifest: first } = await archive.manifests.current();
-    // An update that changes nothing costs an fsync, so look before it, too.
-    if (!(await this.isPacked(first, tree))) return false;
-    return await archive.manifests.update(async (now) =>
-      now.generation === first.generation || (await this.isPacked(now, tree)) ? await use(now) : undefined,
-    );
+    // An update that changes nothing costs a turn and an fsync, so look before it, too.
+    if (!(await this.isPacked((await archive.manifests.current()).manifest, tree))) return false;
+    const update = () =>
+      archive.manifests.update(async (now) => ((await this.isPacked(now, tree)) ? await use(now) : undefined));
+    return await this.callers.run(permit, signal, () => this.cuts.inTurn(signal, update));
   }
 
   /** The answer holds only if the generation is still that of `manifest` afterwards: compaction removes records. */

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { type Permit, Shares } from "../../admission/shares.js";
+import { type Permit, permitOf, Shares } from "../../admission/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
 import { deepened } from "../../model/patterns/exclude.js";
 import type { Snapshot } from "../../model/snapshot.js";
@@ -128,7 +128,7 @@ export class Snapshots {
       result = made;
       return await withRecords(manifests, manifest, { snapshots });
     };
-    await this.shared.commit(asked.path, use, signal);
+    await this.shared.commit(asked.path, use, permitOf(asked), signal);
     return result as Snapshot;
   }
 
