@@ -12,7 +12,7 @@ import { Project } from "./project.js";
 const PAGE = "docs/reference/checkpoints.md";
 const RULES = `
 permit (principal, action in [Safefile::Action::"read", Safefile::Action::"write", Safefile::Action::"restore",
-  Safefile::Action::"delete"], resource in Safefile::Path::"work");
+  Safefile::Action::"delete"], resource in Safefile::Path::"jobs");
 permit (principal, action == Safefile::Action::"administer", resource);`;
 
 const python = languages().find(({ name }) => name === "python");
@@ -36,5 +36,5 @@ test("the example with bare stubs prints what its page says", { skip, timeout: 6
     no_proxy: "127.0.0.1",
   });
   assert.equal(printed.trim(), codeOf(PAGE, "erased: False").trim());
-  for (const tree of ["a", "b"]) assert.ok(!existsSync(`${guarded.volume}/work/${tree}`));
+  for (const tree of ["a", "b"]) assert.ok(!existsSync(`${guarded.volume}/jobs/${tree}`));
 });

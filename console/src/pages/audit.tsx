@@ -37,7 +37,7 @@ function Events({ shown }: { shown: Record<"path" | "id" | "kind" | "call" | "fr
     path: shown.path,
     identity: shown.id,
     method: shown.call,
-    // Whoever names a call wants to see it, even if it is a lookup.
+    // A filter for one RPC shows its calls even if they are lookups, which the page otherwise hides.
     calls: shown.call && !shown.kind ? AuditCalls.UNSPECIFIED : KINDS.get(shown.kind)?.[1],
     startTime: timeOf(shown.from),
     endTime: timeOf(shown.until),

@@ -125,7 +125,7 @@ export class AlarmCounts {
     const isOpen = alarm.good.role?.is === "good state";
     const last = await this.lastOf(alarm.incident);
     if (last && isRescue) return true;
-    // Whoever has ruined files may still be there, so only a person closes such an alarm.
+    // The program that has ruined the files may still run, so only an operator closes such an alarm.
     if (isOpen && alarm.isRuinous) return false;
     const named = isOpen ? last?.lost : last?.files[0]?.path;
     if (named) return isWithin(named, tree) && !(await stillRemains(dependencies, alarm, named, isOpen));
