@@ -47,11 +47,16 @@ async function assertWhole(engine: Engine, answered: readonly string[]): Promise
   for (const table of tables) assert.deepEqual(await history.manifests.tables.badCopiesOf(table), []);
 }
 
-atEachStep("a power cut leaves each acknowledged snapshot whole", TAKING, STRIDE, async ({ site, step, answered }) => {
-  site.cut(step);
-  await assertWhole(await site.survivor(), answered);
-  assert.deepEqual(site.warned, []);
-});
+atEachStep(
+  "H17: a power cut leaves each acknowledged snapshot whole",
+  TAKING,
+  STRIDE,
+  async ({ site, step, answered }) => {
+    site.cut(step);
+    await assertWhole(await site.survivor(), answered);
+    assert.deepEqual(site.warned, []);
+  },
+);
 
 atEachStep("so does a kill", TAKING, STRIDE, async ({ site, answered }) => {
   await assertWhole(await site.survivor(), answered);
